@@ -1,5 +1,6 @@
 /** The text of `npm run bench -- --help`. */
 import { IO_THREADS_MAX } from '../src/net/limits.js';
+import { FEATURES, INTERFACES } from './features/plan.js';
 import { HOLDFAST_CLIENTS, SCENE_GROUPS } from './network/plan.js';
 import {
   AGAINST_ROUNDS,
@@ -18,9 +19,13 @@ import { SYSTEM_KEYS } from './peers/systems.js';
 import { PROFILES } from './profiles/presets.js';
 import { EXIT_UNAVAILABLE, EXIT_USAGE } from './usage-error.js';
 
+function wrapped(text: string): string[] {
+  return text.match(/\S.{0,75}(?= |$)/g) ?? [];
+}
+
 function sceneLines(): string[] {
   return Object.entries(SCENE_GROUPS)
-    .flatMap(([group, scenes]) => `${group}: ${scenes.join(', ')}`.match(/\S.{0,75}(?= |$)/g) ?? [])
+    .flatMap(([group, scenes]) => wrapped(`${group}: ${scenes.join(', ')}`))
     .map((line) => ' '.repeat(line.includes(':') ? 20 : 22) + line);
 }
 
@@ -46,9 +51,10 @@ Options:
   --nodes LIST      for load-curve: the cluster sizes (${CURVE_NODES}); one size for
                     ${ANY_SIZE.slice(1).join(', ')}
   --connections C   connections to the nodes; for fleet and the scene leader-stalls, clients
-  --inflight I      requests in flight over all of them, in a closed loop; for go, the callers of
-                    its only case
-  --leases N        leases that end together (expiry: ${LEASES_DEFAULT}), or are held (snapshot)
+  --inflight I      requests in flight over all of them, in a closed loop; for features, the
+                    only number of callers
+  --leases N        leases that end together (expiry: ${LEASES_DEFAULT}), or are held (snapshot,
+                    features)
   --snapshot-entries N  entries after which each node makes a snapshot
   --io-threads N    I/O threads of each node, 0 to ${IO_THREADS_MAX} or auto; --against gets none
   --flush-delay MS  adds 1 to ${FLUSH_DELAY_MS_MAX} ms to each flush of a node; needs Linux and cc
@@ -71,6 +77,12 @@ Options:
 ${sceneLines().join('\n')}
   --clients LIST    for network (all): ${HOLDFAST_CLIENTS.join(', ')}, or holdfast for these;
                     etcd, and etcd-fast, which has Holdfast's timers
+                    for features (all): ${Object.keys(INTERFACES).join(', ')}
+  --features LIST   for features (all):
+${wrapped(Object.keys(FEATURES).join(', '))
+  .map((line) => ' '.repeat(20) + line)
+  .join('\n')}
+  --tables LIST     for features (all): empty, or full, which has --leases other leases
   --arrangements L  for network (plain): plain, haproxy, quota, or all
   --json FILE       the report as JSON; with -, on the standard output instead of the text
   --hgrm FILE       the whole latency distribution

@@ -17,6 +17,7 @@ import path from 'node:path';
 import { loadUws } from '../src/gateway/http/engines/uws-library.js';
 import { projectFile } from '../test/repo/paths.js';
 import { LeaderLost, type LostRound } from './cluster/leader-loss.js';
+import { runFeatures } from './features/feature-rounds.js';
 import { helpText } from './help.js';
 import { buildClient } from './library/library-load.js';
 import { readCommit } from './meters/machine.js';
@@ -36,7 +37,7 @@ import { EXIT_UNAVAILABLE, UsageError } from './usage-error.js';
 const PAGES_DIRECTORY = 'dist-test/bench/reports';
 const HISTORY_FILE = 'loadtest/history.jsonl';
 /** Profiles that run the built TypeScript client. */
-const WITH_CLIENT = ['client', 'fleet', 'java', 'network', 'peers', 'shards'];
+const WITH_CLIENT = ['client', 'features', 'fleet', 'java', 'network', 'peers', 'shards'];
 
 /** Fails before the run instead of after it, when minutes of measurements would be lost. */
 function checkWritable(flag: string, file: string | null): void {
@@ -80,8 +81,9 @@ function writeJson({ json: file }: BenchOptions, value: object): void {
 
 /** Throws LeaderLost after it has written the loss in place of the report. */
 async function measure(options: BenchOptions): Promise<Output> {
-  const { network, build } = options;
+  const { network, features, build } = options;
   try {
+    if (features) return await runFeatures(options, features);
     return network ? await runNetwork(options, network) : outputOf(await runRounds(options));
   } catch (error) {
     if (error instanceof LeaderLost) {

@@ -8,6 +8,7 @@ import {
   type SettingName,
   type Settings,
 } from '../src/schema/settings.js';
+import { type FeaturePlan, parseFeaturePlan } from './features/plan.js';
 import { type NetworkPlan, parsePlan } from './network/plan.js';
 import { parseSystems, type SystemChoice } from './peers/systems.js';
 import { PROFILES, type ProfileDefaults } from './profiles/presets.js';
@@ -55,6 +56,8 @@ export interface BenchOptions {
   readonly systems: SystemChoice | null;
   /** What `network` measures; null for other profiles. */
   readonly network: NetworkPlan | null;
+  /** What `features` measures; null for other profiles. */
+  readonly features: FeaturePlan | null;
   /** A file, or `-` for standard output. */
   readonly json: string | null;
   readonly hgrm: string | null;
@@ -89,7 +92,7 @@ const OWN_NODES = [
   'http',
   'http-fleet',
   'http-batch',
-  'go',
+  'features',
 ];
 /**
  * With --against, these profiles use this benchmark with the other build's nodes and client,
@@ -110,7 +113,7 @@ export const DRIVEN_FROM_HERE = [
   'http',
   'http-fleet',
   'http-batch',
-  'go',
+  'features',
 ];
 /** Profiles that take --slices. */
 export const SLICED = [
@@ -124,7 +127,7 @@ export const SLICED = [
   'node-cpu',
 ];
 /** Profiles that take --sequences. */
-export const SEQUENCED = ['http-batch', 'go', 'network'];
+export const SEQUENCED = ['http-batch', 'network'];
 export const SLICE_S = 2;
 /** A load's leases must outlast two slices of the other cluster. */
 export const SLICE_S_MAX = 5;
@@ -167,6 +170,8 @@ const WORDS = {
   scenes: { type: 'string' },
   clients: { type: 'string' },
   arrangements: { type: 'string' },
+  features: { type: 'string' },
+  tables: { type: 'string' },
   html: { type: 'string' },
   json: { type: 'string' },
   hgrm: { type: 'string' },
@@ -190,7 +195,7 @@ export function parseBench(words: readonly string[]): BenchRequest {
     throw new UsageError(`--profile ${profile}: one of ${Object.keys(PROFILES).join(', ')}`);
   }
   checkCombination(values, defaults);
-  checkNetworkFlags(values);
+  checkPlanFlags(values);
   const number = <Otherwise>(name: NumberFlag, otherwise: Otherwise): number | Otherwise => {
     const text = values[name];
     return text === undefined ? otherwise : positive(name, text);
@@ -223,6 +228,7 @@ export function parseBench(words: readonly string[]): BenchRequest {
       build: values.build ?? null,
       systems: values.systems === undefined ? null : parseSystems(values.systems),
       network: profile === 'network' ? parsePlan(values, values.transport === 'tls') : null,
+      features: profile === 'features' ? parseFeaturePlan(values) : null,
       json: values.json ?? null,
       hgrm: values.hgrm ?? null,
       html: values.html ?? values.plot ?? null,
@@ -240,7 +246,7 @@ function refuser(values: Values) {
   };
 }
 
-function checkNetworkFlags(values: Values): void {
+function checkPlanFlags(values: Values): void {
   const { profile } = values;
   const refuse = refuser(values);
   const isNetwork = profile === 'network';
@@ -251,10 +257,13 @@ function checkNetworkFlags(values: Values): void {
   );
   refuse('transport', isNetwork && values.transport === 'websocket', 'network takes tcp or tls');
   refuse('scenes', !isNetwork, 'only for the profile network');
-  refuse('clients', !isNetwork, 'only for the profile network');
+  const isFeatures = profile === 'features';
+  refuse('clients', !isNetwork && !isFeatures, 'only for the profile network or features');
+  refuse('features', !isFeatures, 'only for the profile features');
+  refuse('tables', !isFeatures, 'only for the profile features');
   refuse('arrangements', !isNetwork, 'only for the profile network');
   refuse('sequences', !SEQUENCED.includes(profile), `only for ${SEQUENCED.join(', ')}`);
-  refuse('hgrm', isNetwork, 'network has no single latency distribution');
+  refuse('hgrm', isNetwork || isFeatures, `${profile} has no single latency distribution`);
   const isTransport = TRANSPORTS.some((each) => each === values.transport);
   refuse('transport', !isTransport, `one of ${TRANSPORTS.join(', ')}`);
 }
@@ -311,11 +320,12 @@ function checkCombination(values: Values, defaults: ProfileDefaults): void {
   refuse('rate', defaults.rate === null, `${profile} is not an open loop`);
   refuse('rate', isHalfRate && profile !== 'open-loop', '"half" is only for open-loop');
   refuse('inflight', defaults.rate !== null, `${profile} is an open loop, use --rate`);
-  const hasInflight = defaults.inflight !== null || profile === 'go';
+  const hasInflight = defaults.inflight !== null || profile === 'features';
   refuse('inflight', !hasInflight, `${profile} sets the number in flight itself`);
   refuse('connections', profile === 'idle', 'idle has no connections');
   const hasLibraries = profile === 'languages' || profile === 'java';
-  refuse('connections', hasLibraries || profile === 'go', 'each library opens its own connections');
+  const opensOwn = hasLibraries || profile === 'features';
+  refuse('connections', opensOwn, 'each library opens its own connections');
   refuse('endpoints', OWN_NODES.includes(profile), `${profile} needs nodes of its own`);
   refuse('snapshot-entries', hasEndpoints || isPeers, 'not with --endpoints or the profile peers');
   refuse('against', values.against === '', 'wanted a commit');
@@ -364,6 +374,9 @@ export function loadFlags(options: BenchOptions): string[] {
     ...flag('systems', options.systems?.text ?? null),
     ...flag('scenes', options.network?.scenes.join() ?? null, parsePlan({}, false).scenes.join()),
     ...flag('clients', options.network?.clients.join() ?? null),
+    ...Object.entries(options.features ?? {}).flatMap(([name, list]) =>
+      flag(name, list.join(), parseFeaturePlan({})[name as keyof FeaturePlan].join()),
+    ),
     ...flag('arrangements', options.network?.arrangements.join() ?? null, 'plain'),
   ];
 }

@@ -8,7 +8,7 @@ import { parseEndpoint } from '../../src/ops/terminal/flag-values.js';
 import type { NodeReport } from '../../src/replica/read/node-report.js';
 import { CommandKind } from '../../src/schema/commands.js';
 import type { Settings } from '../../src/schema/settings.js';
-import type { Endpoint } from '../../src/wire/client/transport.js';
+import { type Endpoint, formatEndpoint } from '../../src/wire/client/transport.js';
 import type { Namespaces } from '../../test/chaos/namespaces.js';
 import { Cluster } from '../../test/cluster/harness/cluster.js';
 import type { Leader } from '../loads/fleet.js';
@@ -119,6 +119,13 @@ export class Target {
   get httpEndpoints(): Endpoint[] {
     const { cluster } = this;
     return cluster?.nodeIds.map((id) => endpointOf(new URL(cluster.httpUrl(id)).host)) ?? [];
+  }
+
+  /** The HTTP addresses, with the leader's first. */
+  async urls(): Promise<string[]> {
+    const all = this.httpEndpoints.map((endpoint) => `http://${formatEndpoint(endpoint)}`);
+    const leaderAt = (await this.leader()).nodeId - 1;
+    return [...all.slice(leaderAt), ...all.slice(0, leaderAt)];
   }
 
   get nodes(): number {

@@ -24,7 +24,6 @@ import { format } from '../reports/spread.js';
 import { CASES, HELD_LEASES, LANGUAGES, type Language, type Service } from './plan.js';
 import { buildGoWorker, requirePrograms, workerCommand } from './programs.js';
 import { HELD_TTL_S, type Requests, readRequests, requestsPerInterval } from './renewals.js';
-import { urlsFromLeader } from './run-go.js';
 import { WorkerLoad } from './worker-load.js';
 
 type Case = (typeof CASES)[number];
@@ -55,7 +54,7 @@ class LanguagesRound {
   ) {}
 
   async onHoldfast(target: Target): Promise<Measured> {
-    const urls = await urlsFromLeader(target);
+    const urls = await target.urls();
     const warming = cycling('holdfast', HEAVIEST, urls);
     const meters = [await runUnrecorded(target, warming, WARM_UP_MS, 'new nodes')];
     const windows = new Map<Case, Window>();

@@ -20,10 +20,3 @@ export const CASES = LANGUAGES.flatMap((language) =>
     title: `${language.name}, ${callers} ${callers === 1 ? 'caller' : 'callers'}`,
   })),
 );
-
-/** The cases of the profile `go`. The first warms the nodes up, and fills the report's fields. */
-export const GO_CASES = [
-  { key: 'many', title: `${MANY_CALLERS} callers`, callers: MANY_CALLERS },
-  { key: 'one', title: '1 caller', callers: 1 },
-  { key: 'hot', title: `${MANY_CALLERS} on one lock`, callers: MANY_CALLERS, isContended: true },
-] as const;

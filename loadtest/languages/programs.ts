@@ -54,23 +54,24 @@ export async function buildGoWorker(service: Service): Promise<void> {
 
 const GO_WORKERS = new Map<string, Promise<string>>();
 
-async function buildAgainst(root: string): Promise<string> {
+async function buildAgainst(root: string, module: string): Promise<string> {
   const directory = mkdtempSync(path.join(tmpdir(), 'go-worker-'));
-  const manifest = readFileSync(projectFile(`${WORKER_MODULE}/go.mod`), 'utf8');
+  const manifest = readFileSync(projectFile(`${module}/go.mod`), 'utf8');
   const replacement = `=> ${JSON.stringify(path.join(root, 'src/clients/go'))}`;
   writeFileSync(path.join(directory, 'go.mod'), manifest.replace(/=> .*/, replacement));
   const program = path.join(directory, 'go-worker');
-  const built = runGo(WORKER_MODULE, 'build', `-modfile=${directory}/go.mod`, '-o', program);
+  const built = runGo(module, 'build', `-modfile=${directory}/go.mod`, '-o', program);
   await built.catch((error: unknown) => {
     throw new UsageError(messageOf(error), EXIT_UNAVAILABLE);
   });
   return program;
 }
 
-/** Builds the Go worker with the client of the checkout `root`, once. Rejects with UsageError. */
-export function goWorkerOf(root: string): Promise<string> {
-  if (!GO_WORKERS.has(root)) GO_WORKERS.set(root, buildAgainst(root));
-  return GO_WORKERS.get(root) as Promise<string>;
+/** Builds a Go worker with the client of the checkout `root`, once. Rejects with UsageError. */
+export function goWorkerOf(root: string, module = WORKER_MODULE): Promise<string> {
+  const key = path.join(root, module);
+  if (!GO_WORKERS.has(key)) GO_WORKERS.set(key, buildAgainst(root, module));
+  return GO_WORKERS.get(key) as Promise<string>;
 }
 
 /** A worker's program and first arguments. */

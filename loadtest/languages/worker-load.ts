@@ -25,8 +25,6 @@ export interface Work {
   readonly ttlS: number;
   /** Leases to hold until the end. Without this, each caller cycles on a name of its own. */
   readonly held?: number;
-  /** All callers cycle on one name. Only the Go worker can do that. */
-  readonly isContended?: boolean;
 }
 
 export class WorkerLoad implements Load {
@@ -41,10 +39,10 @@ export class WorkerLoad implements Load {
 
   /** Starts the worker, and resolves when it has had as many grants as it has names. */
   async open(): Promise<void> {
-    const { command, endpoints, callers, ttlS, held, isContended } = this.work;
+    const { command, endpoints, callers, ttlS, held } = this.work;
     const names = held ?? callers;
     const mode = held === undefined ? 'cycle' : 'hold';
-    const job = [isContended ? 'contend' : mode, endpoints.join(), callers, names, ttlS];
+    const job = [mode, endpoints.join(), callers, names, ttlS];
     const [program = '', ...words] = [...command, ...job.map(String)];
     const child = spawn(program, words, { stdio: ['pipe', 'pipe', 'inherit'] });
     this.child = child;
@@ -87,9 +85,6 @@ export class WorkerLoad implements Load {
     sent.set(answered);
     // A client may confirm a grant with one renewal, for example if the grant arrived late.
     sent[CommandKind.Renew] = answered[CommandKind.Acquire] as number;
-    // The waits that were queued before the session's stream opened are sent once more.
-    const resent = this.work.isContended ? this.work.callers : 0;
-    sent[CommandKind.Acquire] = (answered[CommandKind.Acquire] as number) + resent;
   }
 
   private onLine(line: string): void {

@@ -20,10 +20,13 @@ export interface CpuTime {
 }
 
 /** CPU time of a process so far, all its threads. */
-export function cpuOf(pid: number): CpuTime {
+export function cpuOf(pid: number, withChildren = false): CpuTime {
   const stat = readFileSync(`/proc/${pid}/stat`, 'latin1');
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  const us = (field: number): number => (Number(fields[field]) * US_PER_S) / CLOCK_TICKS_PER_S;
+  // Two fields later is the time of the children that have ended.
+  const ticks = (field: number): number =>
+    Number(fields[field]) + (withChildren ? Number(fields[field + 2]) : 0);
+  const us = (field: number): number => (ticks(field) * US_PER_S) / CLOCK_TICKS_PER_S;
   return { userUs: us(USER_FIELD), systemUs: us(SYSTEM_FIELD) };
 }
 

@@ -5,7 +5,6 @@ import { projectRoot } from '../../test/repo/paths.js';
 import type { Target } from '../cluster/target.js';
 import { MANY_CALLERS } from '../languages/plan.js';
 import { goWorkerOf } from '../languages/programs.js';
-import { urlsFromLeader } from '../languages/run-go.js';
 import { WorkerLoad } from '../languages/worker-load.js';
 import { LibraryLoad } from '../library/library-load.js';
 import { LEASE_TTL_MS } from '../loads/load.js';
@@ -87,7 +86,7 @@ export async function runDistantCallers(
 ): Promise<Map<string, Figures>> {
   const worker = await goWorkerOf(build?.directory ?? projectRoot);
   const command = [...network.namespaces.prefix(CLIENT_HOSTS[0] as number), worker];
-  const endpoints = await urlsFromLeader(target);
+  const endpoints = await target.urls();
   const found = new Map<string, Figures>();
   await network.set(REGIONS);
   for (const callers of [MANY_CALLERS, 2]) {

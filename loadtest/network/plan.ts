@@ -1,4 +1,5 @@
 /** The hosts, clients and scenes of the `network` profile. Scripts rely on their names. */
+import { choose } from '../choose.js';
 import { UsageError } from '../usage-error.js';
 
 export const SERVERS: readonly number[] = [1, 2, 3, 4, 5];
@@ -136,20 +137,6 @@ export interface NetworkPlan {
   readonly clients: readonly ClientName[];
   /** For Holdfast's clients. etcd's always connect directly. */
   readonly arrangements: readonly ArrangementName[];
-}
-
-function choose<Name extends string>(
-  flag: string,
-  list: string,
-  names: readonly Name[],
-  groups: Readonly<Record<string, readonly Name[]>>,
-): Name[] {
-  const known: string[] = [...Object.keys(groups), ...names];
-  const chosen = list.split(',').flatMap((word): readonly string[] => {
-    if (known.includes(word)) return groups[word] ?? [word];
-    throw new UsageError(`--${flag} ${list}: "${word}" is not one of ${known.join(', ')}`);
-  });
-  return names.filter((name) => chosen.includes(name));
 }
 
 /** Reads --scenes, --clients and --arrangements. Throws UsageError. */

@@ -38,13 +38,11 @@ function steady(says: string, connections: number, durationS: number): ProfileDe
 /** The profiles, in the order of the help. */
 export const PROFILES: Readonly<Record<string, ProfileDefaults>> = {
   headline: closed('closed loop, acquire and release, 100,000 names, 2,048 in flight', 8, 2_048),
-  saturated: closed('the same with 8,192 in flight', 16, 8_192),
   'node-cpu': {
-    ...closed('saturated, until every node has made a snapshot; for --against', 16, 8_192),
+    ...closed('8,192 in flight, until every node has made a snapshot; for --against', 16, 8_192),
     durationS: 30,
     warmUpS: 15,
   },
-  'inflight-1024': closed('the same with 1,024 in flight', 8, 1_024),
   client: closed('the shipped client with 1,024 in flight, beside raw and withLock', 8, 1_024),
   security: closed('headline with TLS and authentication, beside plain and encrypted', 8, 2_048),
   shards: {
@@ -59,7 +57,6 @@ export const PROFILES: Readonly<Record<string, ProfileDefaults>> = {
   'open-loop': open('a fixed schedule of 50,000/s, latency from the moment due', 50_000, 10),
   'load-curve': steady('acquire latency at 1,000 to 24,000/s, on 1, 3 and 5 nodes', 8, 3),
   latency: closed('one connection, one in flight', 1, 1),
-  unpipelined: closed('256 connections, one in flight each', 256, 256),
   connections: steady('CPU and memory with 1,000 to 9,990 connections, one in flight each', 0, 10),
   overload: {
     ...closed(
@@ -120,9 +117,9 @@ export const PROFILES: Readonly<Record<string, ProfileDefaults>> = {
     ...steady('autocannon: 64 connections with batches of 32; beside the same without', 64, 90),
     inflight: 2_048,
   },
-  go: {
-    ...steady('the Go client: 64 callers, one, and 64 on one lock; for --against', 0, 3),
-    warmUpS: 15,
+  features: {
+    ...steady('each feature through each interface, with 1 and 64 callers; for --against', 0, 1),
+    leases: 1_000_000,
   },
   languages: {
     ...steady('the Python and Go clients, 1 and 64 callers; beside their etcd libraries', 0, 2),

@@ -1,5 +1,4 @@
 /** The profiles that run on one cluster, of which each has exclusive use. */
-import { runGo } from '../languages/run-go.js';
 import type { Runner } from './run.js';
 import { runClient, runFleet } from './run-client.js';
 import { runClosed, warmed } from './run-closed.js';
@@ -18,11 +17,8 @@ import { runSnapshot } from './run-snapshot.js';
 export const RUNNERS: Readonly<Record<string, Runner>> = {
   headline: runClosed,
   client: runClient,
-  saturated: runClosed,
   'node-cpu': runNodeCpu,
-  'inflight-1024': runClosed,
   latency: warmed(runClosed),
-  unpipelined: warmed(runClosed),
   connections: runConnections,
   fleet: runFleet,
   idle: runIdle,
@@ -36,6 +32,5 @@ export const RUNNERS: Readonly<Record<string, Runner>> = {
   snapshot: runSnapshot,
   http: runHttp,
   'http-fleet': runHttp,
-  go: runGo,
   'watch-fanout': runFanOut,
 };

@@ -1,6 +1,6 @@
 /** What each profile measures over its rounds, as paths into the report of one round. */
 import { JAVA_CASES, JAVA_SERVICES } from '../java/plan.js';
-import { CASES, GO_CASES, LANGUAGES } from '../languages/plan.js';
+import { CASES, LANGUAGES } from '../languages/plan.js';
 import type { ConnectionStep } from '../profiles/run-connections.js';
 import { type CurvePoint, nodesTitle } from '../profiles/run-curve.js';
 import type { Report } from './report.js';
@@ -234,23 +234,6 @@ function languageDefinitions(): Definitions {
   return found;
 }
 
-function goDefinitions(): Definitions {
-  const fields = {
-    [OPS]: 'ops/s',
-    p50_ms: 'p50, ms',
-    p99_ms: 'p99, ms',
-    items_per_batch: 'operations in a batch',
-  };
-  const entries = [...GO_CASES, { key: 'chosen', title: '--inflight callers' }].flatMap(
-    ({ key, title }) =>
-      Object.entries(fields).map(([field, label]): [string, Definition] => [
-        `${key}_${field}`,
-        [`${title}: ${label}`, `go.${key}.${field}`],
-      ]),
-  );
-  return Object.fromEntries(entries);
-}
-
 function javaDefinitions(): Definitions {
   const found: Record<string, Definition> = {};
   for (const { key, title } of JAVA_CASES) {
@@ -275,7 +258,6 @@ function definitionsOf(report: Report): Definitions {
   if (profile === 'connections') return connectionDefinitions(report);
   if (profile === 'load-curve') return curveDefinitions(report['curve'] as CurvePoint[]);
   if (profile === 'languages') return languageDefinitions();
-  if (profile === 'go') return goDefinitions();
   if (profile === 'java') return javaDefinitions();
   if (profile === 'overload') return OVERLOAD;
   if (profile === 'idle') return { idle_cpu_percent: ['CPU, % of a core', 'idle_cpu_percent'] };

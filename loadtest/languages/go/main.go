@@ -92,9 +92,6 @@ func main() {
 		for index := caller; index < nameCount; index += callers {
 			names = append(names, fmt.Sprintf("load/%d", index))
 		}
-		if mode == "contend" {
-			names = []string{"load/hot"}
-		}
 		running.Add(1)
 		go func() {
 			defer running.Done()

@@ -1,0 +1,7 @@
+module features
+
+go 1.19
+
+require holdfast v0.0.0
+
+replace holdfast => ../../../src/clients/go
