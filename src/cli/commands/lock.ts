@@ -8,6 +8,7 @@ import type { Client } from '../../client/client.js';
 import { isHoldfastError } from '../../client/errors.js';
 import type { Lease } from '../../client/lease/lease.js';
 import type { AcquireOptions } from '../../client/options.js';
+import type { ClientHolder } from '../../ops/cluster/client-holder.js';
 import { readClusterOptions } from '../../ops/cluster/cluster-options.js';
 import { replacedVariables } from '../../ops/cluster/credentials.js';
 import {
@@ -106,13 +107,14 @@ async function run(input: CommandInput): Promise<number> {
   const options = readClusterOptions(input);
   const lock = readLockArguments(input);
   const started = performance.now();
-  // The client is imported lazily, so that the help does not load it.
-  const { ClientHolder } = await import('../../ops/cluster/client-holder.js');
-  const leases = await import('../../client/lease/lease.js');
   const standby = Number.isFinite(lock.options.waitMs) ? undefined : input.output;
-  const connections = new ClientHolder(options, 'leader', standby);
+  let connections: ClientHolder | undefined;
   const turn = await takeOwnerTurn(lock);
   const acquireLease = async (signal: AbortSignal): Promise<CommandLease | null> => {
+    // The client is loaded only now, while the watchdog starts in its own process.
+    const holders = await import('../../ops/cluster/client-holder.js');
+    const leases = await import('../../client/lease/lease.js');
+    connections = new holders.ClientHolder(options, 'leader', standby);
     let client: Client | null = null;
     let cancelNote = (): void => undefined;
     try {
@@ -147,7 +149,7 @@ async function run(input: CommandInput): Promise<number> {
     connectionVariables: variablesForJob(input),
     withheldVariables: replacedVariables(input),
     acquire: acquireLease,
-    close: () => connections.close().then(turn.end),
+    close: () => Promise.resolve(connections?.close()).then(turn.end),
     onSignalled: endAbruptly,
     say: (text) => input.output.note(text),
     fail: (code, text) => input.output.failure(code, text, {}),

@@ -170,9 +170,13 @@ function endOf(report: Report & { kind: 'ended' }): CommandEnd {
   return { kind: 'exited', status: report.status ?? 1 };
 }
 
-/** Keeps options for the user's own Node programs, such as --inspect, away from the watchdog. */
+/**
+ * Keeps options for the user's own Node programs, such as --inspect, away from the watchdog. It
+ * also needs no certificates, which Node would parse at its start.
+ */
 function withoutNodeOptions(): NodeJS.ProcessEnv {
   const environment = { ...process.env };
   delete environment['NODE_OPTIONS'];
+  delete environment['NODE_EXTRA_CA_CERTS'];
   return environment;
 }

@@ -130,6 +130,13 @@ t.test('the command gets lock, token, lease id and endpoints in its environment'
   t.equal(lease.released, 1);
 });
 
+t.test('the command gets the extra certificates of Node, and its watchdog does not', async (t) => {
+  t.intercept(process, 'env', { value: { ...process.env, NODE_EXTRA_CA_CERTS: '/dev/null' } });
+  const has = (pid: string): string =>
+    `grep -qa NODE_EXTRA_CA_CERTS=/dev/null /proc/${pid}/environ`;
+  t.equal(await runUnderLock(scene(`${has('$$')} && ! ${has('$PPID')}`).run), 0);
+});
+
 t.test('the status of the command is passed on', async (t) => {
   t.equal(await runUnderLock(scene('exit 7').run), 7);
   t.equal(await runUnderLock(scene('kill -9 $$').run), 128 + 9);
