@@ -25,6 +25,11 @@ class Item:
     fault: HoldfastError
     endpoint: Endpoint
     attempt: Attempt
+    text = b""
+    token: str | None = None
+    """What the token function has given its caller. Otherwise the sender asks for the token."""
+    is_left = False
+    """True once its caller no longer waits. It is then not sent, unless that has begun."""
 
     def __init__(self, request: Request, until: float, deadline: float) -> None:
         self.request, self.signal = request, Signal()
@@ -49,6 +54,10 @@ class Item:
             self.request.is_in_doubt = self._was_in_doubt
         return is_own
 
+    def leave(self) -> None:
+        self.is_left = True
+        self.withdraw()
+
     def give_fault(self) -> HoldfastError:
         """Forget it, because its traceback will refer to this item."""
         fault = self.fault
@@ -67,12 +76,10 @@ class Item:
             item["session_secret"] = request.secret
         return encode_json(item)
 
-    def on_sent(self, endpoint: Endpoint, attempt: Attempt) -> None:
-        self.endpoint, self.attempt = endpoint, attempt
-        self.request.before_send, self.request.start_by = None, math.inf
-
     def end(self, outcome: Outcome, is_in_doubt: bool) -> None:
         self.request.is_in_doubt = is_in_doubt or self._was_in_doubt
+        if is_in_doubt or outcome != "alone":  # Later attempts must have the same wait.
+            self.request.before_send, self.request.start_by = None, math.inf
         self.outcome = outcome
         self.signal.notify()
 

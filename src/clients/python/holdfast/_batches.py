@@ -13,13 +13,14 @@ import math
 import threading
 from collections import deque
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
 
 from . import _clock
 from ._batch_items import Item
 from ._config import Endpoint
-from ._errors import HoldfastError, is_retried
+from ._errors import ClientClosed, HoldfastError, is_retried
 from ._http import Reply, Request
 from ._lanes import Kind
 from ._mutex import Gate
@@ -50,9 +51,16 @@ class _Batch:
     route: Route
     endpoint: Endpoint
     items: list[Item] = field(default_factory=list)
-    texts: list[bytes] = field(default_factory=list)
     size: int = 0
     secret: str = ""
+
+    def encode(self) -> bytes:
+        """This runs just before the write. A credential may have blocked for any time by then."""
+        now = _clock.now()
+        self.items = [each for each in self.items if not each.is_left and now < each.deadline]
+        if not self.items:
+            raise ClientClosed("all calls have left their batch")
+        return b'{"requests":[%b]}' % b",".join([each.text for each in self.items])
 
 
 class Batches:
@@ -108,7 +116,7 @@ class Batches:
                 self._taking.release()
 
     def _take_until_idle(self) -> None:
-        used_at, due_at = _clock.now(), math.inf
+        used_at, due_at, releases_only = _clock.now(), math.inf, False
         while not self._scope.is_cancelled and (now := _clock.now()) < used_at + IDLE_S:
             queued, batches = self._queued(), list(self._in_flight)
             in_flight = sum(len(each.items) for each in batches)
@@ -125,7 +133,9 @@ class Batches:
             elif queued * IN_FLIGHT_PER_QUEUED < in_flight and now < due_at:
                 self._gate.wait(due_at - now)
             else:
-                self._begin(self._take(now, releases_only=now >= due_at and bool(self._urgent)))
+                # Every other batch is open to acquires, so that releases cannot starve them.
+                releases_only = not releases_only and now >= due_at and bool(self._urgent)
+                self._begin(self._take(now, releases_only))
                 due_at = due_at if self._queued() else math.inf
             used_at = _clock.now()
 
@@ -148,16 +158,14 @@ class Batches:
             if now >= item.until or not item.claim():
                 continue
             batch.secret = batch.secret or item.request.secret
-            try:
-                text = item.encode(batch.secret) if room else b""
-            except Exception:
-                text = b""  # Its caller meets the same error.
-            if not 0 < len(text) <= ITEM_BYTES_MAX:
+            if room and (not batch.items or item.token == batch.items[0].token):
+                with suppress(Exception):  # Its caller meets the same error.
+                    item.text = item.encode(batch.secret)
+            if not 0 < len(item.text) <= ITEM_BYTES_MAX:
                 item.end("alone", False)
                 continue
             batch.items.append(item)
-            batch.texts.append(text)
-            batch.size += len(text)
+            batch.size += len(item.text)
             if batch.size >= room:
                 break
         return batch
@@ -174,15 +182,16 @@ class Batches:
 
     def _deliver(self, batch: _Batch) -> None:
         request = Request("POST", "/v1/batch", "statuses", shard=self._shard, secret=batch.secret)
-        request.data = b'{"requests":[%b]}' % b",".join(batch.texts)
+        request.encode, request.token = batch.encode, batch.items[0].token
         request.attempt = attempt = Attempt(batch.route, 0)
         for item in batch.items:
-            item.on_sent(batch.endpoint, attempt)
+            item.endpoint, item.attempt = batch.endpoint, attempt
         try:
             seconds = max(each.deadline for each in batch.items) - _clock.now()
             self._share_reply(batch, self._send(batch.endpoint, request, max(0.001, seconds)))
         except HoldfastError as fault:
-            self._share_fault(batch, request, fault)
+            if batch.items:
+                self._share_fault(batch, request, fault)
         finally:
             self._in_flight.discard(batch)
             # After a fork, these callers are not this process's to wake.

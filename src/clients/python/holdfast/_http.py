@@ -82,8 +82,10 @@ class Request:
     subject: str = ""
     """The lock of an acquire, or the lease of a release. It takes the place of `{}` in the path.
     Only such requests are batched."""
-    data: bytes | None = None
-    """The body, if it is encoded already."""
+    encode: Callable[[], bytes] | None = None
+    """This gives the body of a batch."""
+    token: str | None = field(default=None, repr=False)
+    """The token, if the caller has asked for it already."""
     status: int = 0
     """The HTTP status of the newest answer."""
 
@@ -153,7 +155,7 @@ class Connections:
         """Return a successful reply, or raise a `HoldfastError`. The caller closes a stream."""
         scope.check()
         tls = self._sources.tls.get(scope.is_background) if endpoint.scheme == "https" else None
-        token = self._sources.token.get(scope.is_background)
+        token = request.token or self._sources.token.get(scope.is_background)
         connection = self._take(endpoint, tls) or Connection(endpoint.host, endpoint.port)
         name, attempt = self._names.of(endpoint), request.attempt
         is_kept, began, limit = False, _clock.now(), timeout
@@ -348,7 +350,9 @@ def exchange(
     query = f"?{urlencode(request.query)}" if request.query else ""
     path = request.path.format(segment(request.subject)) if request.subject else request.path
     target = endpoint.prefix + path + query
-    data = request.data if request.body is None else encode_json(request.body)
+    data = request.encode() if request.encode else None
+    if request.body is not None:
+        data = encode_json(request.body)
     sock, was_in_doubt = connection.sock, request.is_in_doubt
     all_headers = {"Host": _host_of(endpoint), **headers}
     plain = _plain_http.encode(request.method, target, all_headers, data or b"")

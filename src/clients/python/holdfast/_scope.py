@@ -62,6 +62,7 @@ class Scope:
     """Cancelling a scope ends the calls in it and in the scopes below it with `ClientClosed`."""
 
     is_background = False
+    is_blocking = True
     _sleeper: Callable[[], Sleeper] = _ThreadSleeper
 
     def __init__(self, parent: "Scope | Process", deadline: float = math.inf) -> None:

@@ -37,6 +37,7 @@ def _review_loops() -> None:
 
 
 class TaskScope(Scope):
+    is_blocking = False
     _sleeper = TaskSleeper
 
     def __init__(self, parent: Scope, workers: Workers) -> None:

@@ -39,6 +39,27 @@ class Credentials(test_batches.BatchTest):
             client.acquire("b")
         self.assertEqual(tokens, ["Bearer alice", "Bearer bob"])
 
+    def test_calls_with_different_tokens_share_no_batch(self):
+        user = contextvars.ContextVar("user")
+        client = self.node.client(timeout=600, token=lambda: user.get("service"))
+        client.acquire("session")
+        gate, self.batches = self.hold_batches(), []
+        queued = client._core.transport._batches["main"]._queued
+
+        def acquire(name):
+            user.set(name[0])
+            return client.acquire(name)
+
+        with mock.patch("holdfast._batches.BATCHES_MAX", 1), ThreadPoolExecutor(4) as pool:
+            calls = [pool.submit(acquire, "first")]
+            wait_for(lambda: self.batches)
+            for count, name in enumerate(["a1", "b1", "a2"], 1):
+                calls.append(pool.submit(acquire, name))
+                wait_for(lambda count=count: queued() == count)
+            gate.set()
+        self.assertEqual([each.result().state for each in calls], ["held"] * 4)
+        self.assertEqual([each["acquire"]["name"] for each in self.batches[1]], ["a1", "a2"])
+
     def test_an_acquire_is_not_sent_after_its_task_was_cancelled(self):
         blocks, is_blocked, gate, served = [], threading.Event(), threading.Event(), []
         self.addCleanup(gate.set)

@@ -63,7 +63,7 @@ def serve(handler, items):
 
 def serve_item(routes, item):
     try:
-        if body := item.get("acquire"):
+        if body := dict(item.get("acquire", ())):
             path = f"/v1/locks/{holdfast._arguments.segment(body.pop('name'))}/acquire"
             answer = routes.serve("POST", path, {}, body)
         else:
