@@ -95,7 +95,8 @@ func run(client *holdfast.Client, fields []string) int64 {
 
 func main() {
 	endpoints, hasSequences := strings.Split(os.Args[2], ","), os.Args[1] == "go-sequences"
-	client := must(holdfast.Connect(ctx, holdfast.Config{Endpoints: endpoints, Sequences: hasSequences}))
+	config := holdfast.Config{Endpoints: endpoints, Sequences: hasSequences}
+	client := must(holdfast.Connect(ctx, config))
 	lines := bufio.NewScanner(os.Stdin)
 	lines.Buffer(nil, lineBytesMax)
 	for lines.Scan() {
