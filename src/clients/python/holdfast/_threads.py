@@ -38,6 +38,12 @@ def start_thread(target: Callback) -> None:
         thread.start()
 
 
+def blocks_new_threads() -> bool:
+    """Return True at the interpreter's exit, and in a handler that has interrupted `threading`."""
+    mutex = vars(threading)["_active_limbo_lock"]  # That of gevent has no owner.
+    return sys.is_finalizing() or getattr(mutex, "_is_owned", bool)()
+
+
 def start_or_run(target: Callback) -> None:
     try:
         start_thread(target)
