@@ -86,6 +86,15 @@ t.test(
   },
 );
 
+t.test('a snapshot of a later term is not acknowledged to the leader of an earlier one', (t) => {
+  const raft = follower([1, 1]);
+  raft.step(offer(4, 3));
+  take(raft);
+  t.ok(raft.installSnapshot(9, 6, MEMBERS));
+  t.strictSame([raft.term, raft.leaderId, take(raft).later], [6, 0, []]);
+  t.end();
+});
+
 t.test('§7: a snapshot of what is committed meanwhile changes nothing', (t) => {
   const raft = follower([1, 1, 1]);
   const entries = entriesOf([1, 1, 1], 4);

@@ -233,6 +233,8 @@ export class Raft {
    * effects.resetTo), and false if the log already holds what it covers.
    */
   installSnapshot(index: number, term: number, members: Members): boolean {
+    // Its source may be in a later term. The old leader would take this node for one that is ahead.
+    if (term > this.state.term) becomeFollower(this.state, term, 0);
     return installSnapshot(this.state, index, term, members);
   }
 
