@@ -16,6 +16,8 @@ import type { ClockPort } from '../ports.js';
 
 /** One shard is enough to hold the cluster back, so not all need to be remembered. */
 const SHARDS_MAX = 256;
+/** Reports of one call differ by this much. It is less than cluster time stands still for a call. */
+const AGE_JITTER_MS = 1_000;
 
 export class Predecessor {
   /** True from the time that grants are held back until the counter has jumped again. */
@@ -30,7 +32,8 @@ export class Predecessor {
   private nodeCalledMs = Number.NEGATIVE_INFINITY;
   /** The last call of an old node to any member, as far as this one knows. */
   private oldCallMs = Number.NEGATIVE_INFINITY;
-  private shortenedMs = Number.NEGATIVE_INFINITY;
+  /** The operator has shortened the wait in the knowledge of the calls before this time. */
+  private settledMs = Number.NEGATIVE_INFINITY;
   /** A lease that the old nodes have granted until their last call may last until then. */
   private oldLeasesEndMs = 0;
   private grantsFrom = 0;
@@ -93,7 +96,7 @@ export class Predecessor {
   /** A member that is behind repeats this long after the call was logged, or its wait shortened. */
   onUnloggedCall(ageMs: number): void {
     const calledMs = this.nowMs - ageMs;
-    const isSettled = calledMs < this.shortenedMs || this.machine().hasGrantedSinceRestore;
+    const isSettled = calledMs < this.settledMs || this.machine().hasGrantedSinceRestore;
     if (!isSettled) this.noteOldLeases(calledMs);
   }
 
@@ -160,7 +163,7 @@ export class Predecessor {
 
   /** The operator states that no old lease lasts longer than this. */
   shortenWait(msLeft: number): void {
-    this.shortenedMs = this.nowMs;
+    this.settledMs = this.oldCallMs + AGE_JITTER_MS;
     this.limitWait(msLeft);
   }
 
@@ -168,7 +171,7 @@ export class Predecessor {
     this.oldLeasesEndMs = Math.min(this.oldLeasesEndMs, this.nowMs + msLeft);
   }
 
-  /** A follower learns of that statement from the grace period, but not when it was made. */
+  /** A follower learns of that statement from the grace period, but not which calls it settles. */
   onTick(): void {
     const { grantsFrom, now } = this.machine();
     if (Math.max(grantsFrom, now) < this.grantsFrom) this.limitWait(grantsFrom - now);

@@ -47,8 +47,9 @@ function jump(state: ReadContext): void {
 }
 
 function ageMsOf(state: ReadContext): number {
-  const { freshness, appliedIndex, options } = state;
-  return isServing(state) ? 0 : freshness.ageMs(appliedIndex, options.clock.nowUs());
+  const { freshness, appliedIndex, options, clusterClock, machine } = state;
+  if (isServing(state)) return Math.max(0, clusterClock.nowMs - machine.now);
+  return freshness.ageMs(appliedIndex, options.clock.nowUs());
 }
 
 /** The clock stands still during the calls, so one or two entries are enough for all of them. */

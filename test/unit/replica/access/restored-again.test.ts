@@ -68,3 +68,28 @@ t.test('the operator’s --grace is longer than the settings allow', async (t) =
   t.ok(node.replica.predecessor.counters()['restore_estimate_ms_left']! > 150_000);
   t.not(outcomeOf(acquire(node)), 'OK', 'the period is at least the estimate');
 });
+
+t.test('a shortened wait begins again for a call that the leader had not heard of', async (t) => {
+  const node = restore(oldCluster());
+  node.pass(22_000);
+  node.change(Commands.ShortenGrace, { graceMs: 8_000 });
+  node.pass(3_000);
+  node.replica.predecessor.onUnloggedCall(5_000);
+  node.pass(10_000);
+  t.not(outcomeOf(acquire(node)), 'OK');
+});
+
+t.test(
+  'a call that is reported late gets its whole period, also between two entries',
+  async (t) => {
+    for (let lateMs = 0; lateMs < 200; lateMs += 50) {
+      const node = restore(oldCluster());
+      node.pass(5_000 + lateMs);
+      const { grantsFrom, fullGraceMs } = machineOf(node);
+      const { nowMs } = Reflect.get(node.replica, 'state').clusterClock;
+      node.replica.predecessor.onUnloggedCall(nowMs - (grantsFrom - fullGraceMs) - 40);
+      node.pass(1_000);
+      t.ok(machineOf(node).grantsFrom >= grantsFrom + 40, `${lateMs} ms later`);
+    }
+  },
+);
