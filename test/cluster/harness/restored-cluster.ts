@@ -81,8 +81,10 @@ export async function startRestored(t: Test, nodes: number, placeOf: (nodeId: nu
 }
 
 /** Does what `admin open` and `shorten-grace 0` do, without the seconds that the first listens. */
-export async function endWait({ endpoints, credentials }: Cluster): Promise<void> {
-  await using client = await connect({ endpoints, ...credentials, deadlineMs: 60_000 });
+export async function endWait(cluster: Cluster): Promise<void> {
+  // A node may be of another restore, and the client keeps to the cluster that answers first.
+  const endpoints = [cluster.endpoint(await cluster.leader(120_000))];
+  await using client = await connect({ endpoints, ...cluster.credentials, deadlineMs: 60_000 });
   const why = { actor: 'test', reason: 'the holders are stopped', deadlineMs: 60_000 };
   await client.admin.shortenGrace(0, why);
   const { principal } = await client.auth.whoAmI();
