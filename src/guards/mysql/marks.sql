@@ -125,7 +125,7 @@ END//
 -- that writer's token is stale.
 CREATE PROCEDURE IF NOT EXISTS holdfast_check_write(p_lock VARBINARY(512), p_token BIGINT)
 SQL SECURITY INVOKER BEGIN
-  DECLARE v_mark, v_admissions, v_session, v_slot, v_reader_token BIGINT;
+  DECLARE v_mark, v_admissions, v_session, v_slot, v_reader_token, v_is_reader BIGINT;
   SELECT token, writes, writer_connection INTO v_mark, v_admissions, v_session FROM holdfast_marks
     WHERE lock_name = p_lock AND slot = 0 LOCK IN SHARE MODE;
   IF (v_session = @holdfast_session) IS NOT TRUE THEN
@@ -139,7 +139,11 @@ SQL SECURITY INVOKER BEGIN
     WHERE lock_name = p_lock AND slot > 0 AND (token > p_token OR writes = v_admissions)
     ORDER BY slot LIMIT 1 LOCK IN SHARE MODE;
   IF v_slot < 255 THEN
-    IF v_reader_token > p_token AND v_slot <> 1 + CONNECTION_ID() % 64 THEN
+    -- The first of several readers need not be this connection, though it is one of them.
+    SELECT COUNT(*) INTO v_is_reader FROM holdfast_marks
+      WHERE lock_name = p_lock AND slot = 1 + CONNECTION_ID() % 64
+        AND (token > p_token OR writes = v_admissions) LOCK IN SHARE MODE;
+    IF v_reader_token > p_token AND NOT v_is_reader THEN
       CALL holdfast_signal_stale(p_lock, p_token, v_reader_token);
     END IF;
     SIGNAL SQLSTATE 'HF002' SET MESSAGE_TEXT =

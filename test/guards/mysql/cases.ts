@@ -259,6 +259,20 @@ cases.set("the trigger refuses a reader's write, also after a downgrade", async 
   t.equal(await commit(a, writer(4), DEPOSIT, READ), '140', 'after an upgrade');
 });
 
+cases.set("a reader's write gets HF002 whichever reader connected first", async (t, stage) => {
+  const { root, a, b } = stage;
+  await root.run(TRIGGER);
+  const downgrade = async (writing: Connection, other: Connection) => {
+    await root.run(RESET);
+    t.equal(await commit(writing, writer(1)), '');
+    t.equal(await commit(other, reader(2)), '');
+    t.equal(await writing.run(DEPOSIT), 'HF001', 'it is not a reader yet');
+    t.equal(await commit(writing, reader(3), DEPOSIT), 'HF002');
+  };
+  await downgrade(a, b);
+  await downgrade(b, a);
+});
+
 cases.set("the trigger refuses the last writer's id after a restart", async (t, { server }) => {
   runScript(server, `USE app; ${TRIGGER}`);
   await server.restart();
