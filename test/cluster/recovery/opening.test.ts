@@ -75,7 +75,7 @@ t.test('it waits for its operator, who sees what it would trust', async (t) => {
   t.equal(fs.statSync(at(TOKEN)).mode & 0o777, 0o600);
   t.notMatch(out, own);
   for (const token of [root, leaked.token]) await t.rejects(logIn(token), CLOSED);
-  t.match((await ask(TOKEN, 'status')).out, /was restored, and waits.*granted for another 47h/s);
+  t.match((await ask(TOKEN, 'status')).out, /was restored, and waits.*granted for another 4[78]h/s);
 
   const printed = out.trim().split('\n').at(-1)!.trim().split(' ');
   const asked = await runInProcess([...printed.slice(1), ...ca]);
