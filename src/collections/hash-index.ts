@@ -13,7 +13,7 @@ import { assert } from './assert.js';
 const CAPACITY_MIN = 16;
 /** Exceeding this ends the node. The settings bound all tables well below it. */
 const CAPACITY_MAX = 1 << 27;
-/** The load factor above which the table doubles. */
+/** The load factor above which a table doubles by default. */
 const LOAD_MAX = 0.6;
 /** 2^32 divided by the golden ratio, odd. */
 const GOLDEN = 0x9e3779b1 | 0;
@@ -59,15 +59,18 @@ export class HashIndex {
   private findHash = 0;
   private findPosition = 0;
 
-  /** `expected`: initial capacity in entries. */
-  constructor(expected = 0) {
+  /** `expected`: initial capacity in entries. A higher `loadMax` saves memory and costs time. */
+  constructor(
+    expected = 0,
+    private readonly loadMax = LOAD_MAX,
+  ) {
     let capacity = CAPACITY_MIN;
-    while (capacity * LOAD_MAX < expected) capacity *= 2;
+    while (capacity * loadMax < expected) capacity *= 2;
     assert(capacity <= CAPACITY_MAX, 'keep a hash index below 2^27 positions');
     this.entries = new Int32Array(2 * capacity);
     this.mask = capacity - 1;
     this.shift = Math.clz32(capacity) + 1;
-    this.countMax = Math.floor(capacity * LOAD_MAX);
+    this.countMax = Math.floor(capacity * loadMax);
   }
 
   get count(): number {
@@ -204,7 +207,7 @@ export class HashIndex {
   private beginResize(times: number): void {
     assert(this.doubling === null, 'finish one doubling before the next');
     this.doubling = new Doubling(this.entries, this.shift, times);
-    this.countMax = Math.floor((this.doubling.grown.length / 2) * LOAD_MAX);
+    this.countMax = Math.floor((this.doubling.grown.length / 2) * this.loadMax);
   }
 
   /** Selects the table that `hash` belongs to. */

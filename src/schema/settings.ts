@@ -83,7 +83,7 @@ export function defaultSettings(): Settings {
     sessionsPerPrincipalMax: 100_000,
     sessionWindow: 1_024,
     resultRetentionMs: 60_000,
-    freeResultsMax: 1_000_000,
+    freeResultsMax: 3_200_000,
     notAfterMsAhead: HOUR_MS,
     endedLeasesMax: 1 << 18,
     idleLocksMax: 200_000,

@@ -57,6 +57,6 @@ for (const hasGrace of [false, true]) {
     const runs = runsOr(hasGrace ? sized(20, 300) : sized(40, 1_000));
     const kind = hasGrace ? 'primitives' : 'all';
     checkLogs(t, runs, hasGrace ? 30 : ENTRIES_MAX, kind, (log) => examine(log, hasGrace, moves));
-    t.equal(moves.filter((count) => count > 0).length, 6, `moves in each table: ${moves}`);
+    t.equal(moves.filter((count) => count > 0).length, 7, `moves in each table: ${moves}`);
   });
 }

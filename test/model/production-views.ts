@@ -4,7 +4,8 @@ import type { AccessTable } from '../../src/core/locks/access/access-table.js';
 import type { LockMachine } from '../../src/core/locks/lock-machine.js';
 import type { MachineState } from '../../src/core/locks/machine-state.js';
 import { SessionState } from '../../src/core/locks/tables/session-table.js';
-import { NONE, type Table } from '../../src/core/locks/tables/table.js';
+import { Field } from '../../src/core/locks/tables/stored-result.js';
+import type { Table } from '../../src/core/locks/tables/table.js';
 import { PrincipalCounts } from '../../src/core/locks/tables/usage.js';
 import type { EventOptions } from '../../src/schema/rows/lease-options.js';
 import { compactOptions, type ModelOptions, type ModelUse } from './model-types.js';
@@ -96,13 +97,11 @@ function liveSlots(table: Table): number[] {
 
 /** Throws unless the machine's usage equals a recount of its tables. */
 export function checkUsage(machine: LockMachine): void {
-  const { leases, waits, sessions, results, store, usage, locks, owners } = Reflect.get(
-    machine,
-    'state',
-  ) as MachineState;
+  const { leases, waits, sessions, results, freeResults, store, usage, locks, owners } =
+    Reflect.get(machine, 'state') as MachineState;
   const known = Reflect.get(usage, 'principals') as Map<number, PrincipalCounts>;
   const counted = new Map([...known.keys()].map((principal) => [principal, new PrincipalCounts()]));
-  const totals = { freeResults: 0, sessionResults: 0 };
+  const totals = { freeResults: 0, sessionResults: 0, freeResultBytes: 0 };
   const of = (principal = -1): PrincipalCounts => {
     const counts = counted.get(principal);
     if (counts === undefined) throw new Error(`no usage of the principal ${principal}`);
@@ -130,14 +129,23 @@ export function checkUsage(machine: LockMachine): void {
   for (const slot of liveSlots(sessions)) {
     if (sessions.state[slot] === SessionState.Live) of(sessions.principal[slot]).sessions += 1;
   }
+  const unitsOf = (blob = 0): number => 1 + Math.floor(lengthOf(blob) / 256);
+  const slotBytesOf = (handle = 0): number => (handle === 0 ? 0 : store.slotBytesOf(handle));
   for (const slot of liveSlots(results)) {
-    const blob = results.blob[slot] as number;
-    const units = 1 + Math.floor((blob === 0 ? 0 : store.lengthOf(blob)) / 256);
-    const kind = results.session[slot] === NONE ? 'freeResults' : 'sessionResults';
-    of(results.principal[slot])[kind] += units;
-    totals[kind] += units;
+    for (const sum of [totals, of(results.principal[slot])]) {
+      sum.sessionResults += unitsOf(results.blob[slot]);
+    }
   }
-  const got = JSON.stringify([usage.freeResults, usage.sessionResults, ...known]);
-  const wanted = JSON.stringify([totals.freeResults, totals.sessionResults, ...counted]);
+  for (const slot of liveSlots(freeResults)) {
+    const { numbers } = freeResults.load(slot);
+    const packed = Reflect.get(freeResults, 'packed')[slot];
+    for (const sum of [totals, of(numbers[Field.Principal])]) {
+      sum.freeResults += unitsOf(numbers[Field.Blob]);
+      sum.freeResultBytes += 48 + slotBytesOf(packed) + slotBytesOf(numbers[Field.Blob]);
+    }
+  }
+  const sums = [usage.freeResults, usage.sessionResults, usage.freeResultBytes];
+  const got = JSON.stringify([...sums, ...known]);
+  const wanted = JSON.stringify([...Object.values(totals), ...counted]);
   if (got !== wanted) throw new Error(`the usage is ${got}, a recount gives ${wanted}`);
 }

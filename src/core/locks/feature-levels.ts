@@ -43,6 +43,7 @@ export function enterLevel(state: MachineState, level: number): void {
   if (level < FEATURE_LEVEL_WHOLE_DIGEST) return;
   state.jobs.after(state.sessions.hashWhole());
   state.jobs.after(state.results.hashWhole());
+  state.jobs.after(state.freeResults.hashWhole());
   state.jobs.run();
 }
 

@@ -93,11 +93,11 @@ export class MachineReader {
    * True while any record has a deadline. An idle leader then logs empty entries to advance time.
    */
   get hasDeadlines(): boolean {
-    const { leases, waits, sessions, results, shards, now } = this.state;
+    const { leases, waits, sessions, freeResults, shards, now } = this.state;
     if (this.state.grantsFrom > 0) return true;
     if (now < shards.detourUntil || now < shards.pausedUntil) return true;
     return (
-      leases.count > 0 || waits.count > 0 || sessions.count > 0 || results.retentions.count > 0
+      leases.count > 0 || waits.count > 0 || sessions.count > 0 || freeResults.retentions.count > 0
     );
   }
   /** False when more was overdue than the last entry could end. */
@@ -105,13 +105,13 @@ export class MachineReader {
     return this.state.isDrained;
   }
   get counts(): MachineCounts {
-    const { locks, leases, waits, sessions, results, disabled } = this.state;
+    const { locks, leases, waits, sessions, results, freeResults, disabled } = this.state;
     return {
       locks: locks.count,
       leases: leases.liveCount,
       waits: waits.count - waits.setEntryCount,
       sessions: sessions.count,
-      results: results.count,
+      results: results.count + freeResults.count,
       disabled: disabled.count,
     };
   }
@@ -185,8 +185,10 @@ export class MachineReader {
   }
 
   /** A copy of the free-form request id of a wait that has just ended; null for a sequence. */
-  requestIdOf({ request }: Completion): Uint8Array | null {
-    return request === 0 ? null : this.state.store.copyOf(request);
+  requestIdOf({ freeResult }: Completion): Uint8Array | null {
+    if (freeResult === NONE) return null;
+    const { idSource, idOffset, idBytes } = this.state.freeResults.load(freeResult);
+    return idSource.slice(idOffset, idOffset + idBytes);
   }
 
   /** The lock's holder and first `queueMax` waiters, or null when it has no record. */

@@ -21,6 +21,7 @@ import { ShardState } from './shards/shard-state.js';
 import { DigestMode } from './tables/digest-column.js';
 import { DisabledNames } from './tables/disabled-names.js';
 import { EndedLeases } from './tables/ended-leases.js';
+import { FreeResultTable } from './tables/free-result-table.js';
 import { LeaseTable } from './tables/lease-table.js';
 import { LockTable } from './tables/lock-table.js';
 import { MemoryScrub } from './tables/memory-scrub.js';
@@ -79,6 +80,7 @@ export class MachineState {
   readonly sessions: SessionTable;
   readonly waits: WaitTable;
   readonly results: ResultTable;
+  readonly freeResults: FreeResultTable;
   readonly owners: OwnerTable;
   readonly tables: readonly Table[];
   readonly ended: EndedLeases;
@@ -164,12 +166,21 @@ export class MachineState {
     this.leases = new LeaseTable(this.store, this.hash);
     this.sessions = new SessionTable(this.store, this.hash);
     this.waits = new WaitTable(this.store, this.hash);
-    this.results = new ResultTable(this.store, this.hash, seed0, seed1);
+    this.results = new ResultTable(this.store, this.hash, seed0);
+    this.freeResults = new FreeResultTable(this.store, this.hash, seed0, seed1, this.usage);
     this.owners = new OwnerTable(this.store, this.hash, seed0, seed1);
     this.ended = new EndedLeases(this.hash, settings.endedLeasesMax);
     this.disabled = new DisabledNames(this.store);
     this.access = new AccessTable(this.hash);
-    this.tables = [this.locks, this.leases, this.sessions, this.waits, this.results, this.owners];
+    this.tables = [
+      this.locks,
+      this.leases,
+      this.sessions,
+      this.waits,
+      this.results,
+      this.freeResults,
+      this.owners,
+    ];
     for (const { digest } of this.tables) digest.mode = digestMode;
     this.memoryScrub = new MemoryScrub(this.tables);
     for (const claims of [this.leases, this.waits]) {

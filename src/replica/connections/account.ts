@@ -54,6 +54,7 @@ export class Account {
       sum.waits += counts.waits;
       sum.sessions += counts.sessions;
       sum.freeResults += counts.freeResults;
+      sum.freeResultBytes += counts.freeResultBytes;
       sum.sessionResults += counts.sessionResults;
     }
     this.sum = sum;

@@ -6,10 +6,11 @@
  * stored results of a tenant whose results crowd out the others. Nothing else is refused, so
  * callers can keep their leases, and they and operators can always make room.
  */
-import { NAME_ROW_BYTES } from '../../core/locks/tables/state-size.js';
-import { ROW_BYTES } from '../../core/locks/tables/usage.js';
+import { NAME_ROW_BYTES, unpackedBytes } from '../../core/locks/tables/state-size.js';
+import { type PrincipalCounts, ROW_BYTES } from '../../core/locks/tables/usage.js';
 import { METADATA_BYTES_MAX, REQUEST_ID_BYTES_MAX } from '../../limits.js';
 import { CommandKind } from '../../schema/commands.js';
+import { RequestKind } from '../../schema/flat-fields.js';
 import type { Account } from '../connections/account.js';
 import { Tally } from '../connections/in-flight.js';
 import { type Excess, type QuotaContext, settledIndex } from './context.js';
@@ -17,7 +18,9 @@ import { isBeyondShare } from './share.js';
 
 /** What an acquire of one lock adds, without its strings. */
 export const ACQUIRE_ROW_BYTES = ROW_BYTES.result + NAME_ROW_BYTES;
-/** The sizes of sessions and results are not tracked, so a tenant is charged for large ones. */
+/** The same with a free-form id, whose packed result has about 40 bytes besides that id. */
+const FREE_ACQUIRE_BYTES = ROW_BYTES.freeResult + 40 + NAME_ROW_BYTES;
+/** The sizes of sessions and their results are not tracked, so tenants pay for large ones. */
 const SESSION_BYTES = ROW_BYTES.session + METADATA_BYTES_MAX;
 const RESULT_UNIT_BYTES = ROW_BYTES.result + REQUEST_ID_BYTES_MAX;
 /** A renewal may always set this much, so that a holder can report its progress at the bound. */
@@ -43,7 +46,9 @@ export function bytesAddedBy({ machine, command }: QuotaContext): number {
     return SESSION_BYTES + ROW_BYTES.result;
   }
   if (command.kind !== CommandKind.Acquire) return 0;
-  let bytes = ACQUIRE_ROW_BYTES + command.requestBytes + command.nameBytes;
+  const isFree = command.requestKind === RequestKind.Free;
+  let bytes = isFree ? FREE_ACQUIRE_BYTES + unpackedBytes(machine) : ACQUIRE_ROW_BYTES;
+  bytes += command.requestBytes + command.nameBytes;
   for (let at = 1; at < command.nameCount; at += 1) {
     bytes += NAME_ROW_BYTES + command.nameBytesAt(at);
   }
@@ -93,7 +98,7 @@ export function overResultBytes(state: QuotaContext, accounts: readonly Account[
     const used = account.counts(state.machine.usage, state.appliedIndex);
     const { inFlight } = account;
     const coming = inFlight.count(Tally.FreeResults) + inFlight.count(Tally.SessionResults);
-    const own = (used.freeResults + used.sessionResults + coming) * RESULT_UNIT_BYTES;
+    const own = resultBytes(state, used) + coming * RESULT_UNIT_BYTES;
     if (own < limit * RESULTS_SHARE_LEAST) continue;
     // No renewal with short metadata is refused, so its room is kept free too.
     const promised = coming * RESULT_UNIT_BYTES + used.leases * SHORT_METADATA_SLOT_BYTES;
@@ -114,9 +119,22 @@ function tryEnding(state: QuotaContext): boolean {
 }
 
 /** The memory that an account is charged for, including what is in flight. */
-export function bytesOf({ machine, appliedIndex }: QuotaContext, account: Account): number {
-  const used = account.counts(machine.usage, appliedIndex);
-  const results = (used.freeResults + used.sessionResults) * RESULT_UNIT_BYTES;
+export function bytesOf(state: QuotaContext, account: Account): number {
+  const used = account.counts(state.machine.usage, state.appliedIndex);
   const coming = account.inFlight.count(Tally.Bytes);
-  return used.claimBytes + used.sessions * SESSION_BYTES + results + coming;
+  return used.claimBytes + used.sessions * SESSION_BYTES + resultBytes(state, used) + coming;
+}
+
+function resultBytes(state: QuotaContext, used: PrincipalCounts): number {
+  return freeResultBytes(state, used) + used.sessionResults * RESULT_UNIT_BYTES;
+}
+
+export type FreeResultUse = Pick<PrincipalCounts, 'freeResults' | 'freeResultBytes'>;
+
+/** The memory that these results of free-form ids take, on the member on which it is greatest. */
+export function freeResultBytes(
+  { machine }: Pick<QuotaContext, 'machine'>,
+  used: FreeResultUse,
+): number {
+  return used.freeResultBytes + used.freeResults * unpackedBytes(machine);
 }

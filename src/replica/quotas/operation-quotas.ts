@@ -37,7 +37,7 @@ import { bytesAddedBy, overMemory, overResultBytes } from './memory-bound.js';
 import { chargeRequest, replyLimit } from './node-quotas.js';
 import { mayBeCostly, overWork, tallyWork } from './operation-work.js';
 import { isOperating } from './operator-reserve.js';
-import { overResultPace, resultsAdvice } from './result-throttle.js';
+import { freeResultsCeiling, overResultPace, resultsAdvice } from './result-throttle.js';
 import { isBeyondShare } from './share.js';
 
 const ACQUIRES = 1 << Tally.Acquires;
@@ -290,10 +290,12 @@ function overShare(state: QuotaContext, account: Account, tallies: number): Exce
 
 function overClusterBound(state: QuotaContext, tallies: number): Excess | null {
   const { machine, command } = state;
-  const isFreeFull =
-    (tallies & FREE_RESULTS) !== 0 && freeResults(state) >= freeResultsBound(machine, command.kind);
-  const limit = machine.settings.freeResultsMax;
-  if (isFreeFull) return { field: 'request', key: '', limit, advice: resultsAdvice(state, limit) };
+  if ((tallies & FREE_RESULTS) !== 0) {
+    const limit = freeResultsCeiling(state);
+    if (freeResults(state) >= freeResultsBound(limit, machine.featureLevel, command.kind)) {
+      return { field: 'request', key: '', limit, advice: resultsAdvice(state, limit) };
+    }
+  }
   if ((tallies & SESSION_RESULTS) === 0 || sessionResults(state) < sessionResultsMax(state)) {
     return null;
   }

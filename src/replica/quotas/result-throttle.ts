@@ -5,19 +5,18 @@
  * the cluster's bound.
  */
 import { US_PER_MS } from '../../collections/units.js';
-import { ROW_BYTES } from '../../core/locks/tables/usage.js';
-import { REQUEST_ID_BYTES_MAX } from '../../limits.js';
 import { CommandKind } from '../../schema/commands.js';
 import type { Account } from '../connections/account.js';
 import type { Connection } from '../connections/connection.js';
 import { Tally } from '../connections/in-flight.js';
 import type { Excess, QuotaContext } from './context.js';
-import { countedBytes } from './memory-bound.js';
+import { countedBytes, type FreeResultUse, freeResultBytes } from './memory-bound.js';
 import { type CallerKey, ResultPace } from './result-pace.js';
 import { roomInShare } from './share.js';
 
 const RETRY_PACED_MS = 250;
-const RESULT_BYTES = ROW_BYTES.result + REQUEST_ID_BYTES_MAX;
+/** The size of a result is estimated from those that are stored, and from this plain grant. */
+const USUAL_RESULT: FreeResultUse = { freeResults: 1, freeResultBytes: 112 };
 /** Results leave an eighth of the memory bound to leases and sessions, but may take a quarter. */
 const MEMORY_SHARE_MOST = 7 / 8;
 const MEMORY_SHARE_LEAST = 1 / 4;
@@ -27,23 +26,42 @@ type MemoryContext = Pick<QuotaContext, 'machine' | 'options'>;
 /** `freeResultsMax`, or the number of free-form results that fit into memory if that is less. */
 export function freeResultsRoom(state: MemoryContext): number {
   const { usage, settings } = state.machine;
-  const fitting = usage.freeResults + resultsIn(state, MEMORY_SHARE_MOST, countedBytes(state));
-  const least = resultsIn(state, MEMORY_SHARE_LEAST, 0);
+  const size = bytesPerResult(state, usage);
+  const fitting =
+    usage.freeResults + resultsIn(state, MEMORY_SHARE_MOST, countedBytes(state), size);
+  const least = resultsIn(state, MEMORY_SHARE_LEAST, 0, size);
   return Math.min(settings.freeResultsMax, Math.max(least, fitting));
 }
 
-/** The results that fit into a share of the memory bound, beside `usedBytes`. */
-function resultsIn({ options }: MemoryContext, share: number, usedBytes: number): number {
-  const { stateBytesMax = Number.POSITIVE_INFINITY } = options;
-  return Math.floor((share * stateBytesMax - usedBytes) / RESULT_BYTES);
+/**
+ * The bound for all callers, quiet ones too, before its reserves. It keeps results alone from
+ * filling the memory, and does not fall when the rest of the state grows.
+ */
+export function freeResultsCeiling(state: MemoryContext): number {
+  const { usage, settings } = state.machine;
+  const fitting = resultsIn(state, MEMORY_SHARE_MOST, 0, bytesPerResult(state, usage));
+  return Math.min(settings.freeResultsMax, fitting);
 }
 
-/** The same bound for a tenant that has `own` of the `total` results. */
-function tenantRoom(state: QuotaContext, own: number, total: number): number {
-  const bySetting = own + roomInShare(own, state.machine.settings.freeResultsMax - total);
-  const fitting = own + roomInShare(own, resultsIn(state, 1, countedBytes(state)));
-  const byMemory = Math.max(resultsIn(state, MEMORY_SHARE_LEAST, 0), MEMORY_SHARE_MOST * fitting);
-  return Math.max(1, Math.min(bySetting, byMemory));
+function bytesPerResult(state: MemoryContext, used: FreeResultUse): number {
+  const bytes = freeResultBytes(state, used) + freeResultBytes(state, USUAL_RESULT);
+  return bytes / (used.freeResults + USUAL_RESULT.freeResults);
+}
+
+/** The results of `size` bytes that fit into a share of the memory bound, beside `usedBytes`. */
+function resultsIn(state: MemoryContext, share: number, usedBytes: number, size: number): number {
+  const { stateBytesMax = Number.POSITIVE_INFINITY } = state.options;
+  return Math.floor((share * stateBytesMax - usedBytes) / size);
+}
+
+/** The same bound as freeResultsRoom for a tenant that has `own` of the `total` results. */
+function tenantRoom(state: QuotaContext, tenant: Account, own: number, total: number): number {
+  const { machine, appliedIndex } = state;
+  const size = bytesPerResult(state, tenant.counts(machine.usage, appliedIndex));
+  const bySetting = own + roomInShare(own, machine.settings.freeResultsMax - total);
+  const fitting = own + roomInShare(own, resultsIn(state, 1, countedBytes(state), size));
+  const least = resultsIn(state, MEMORY_SHARE_LEAST, 0, size);
+  return Math.max(1, Math.min(bySetting, Math.max(least, MEMORY_SHARE_MOST * fitting)));
 }
 
 /** Says how to get past a bound of `room` free-form results. */
@@ -60,7 +78,7 @@ export function overResultPace(state: QuotaContext, connection: Connection): Exc
   const total = machine.usage.freeResults + accounts.inFlight.count(Tally.FreeResults);
   const tenant = connection.accounts.find(hasShareOfResults);
   const stored = tenant === undefined ? total : resultsOf(state, tenant);
-  const bound = tenant === undefined ? room : tenantRoom(state, stored, total);
+  const bound = tenant === undefined ? room : tenantRoom(state, tenant, stored, total);
   const retentionUs = machine.settings.resultRetentionMs * US_PER_MS;
   const pace = tenant === undefined ? accounts.pace : paceOf(state, tenant);
   const table = { stored, bound, retentionUs };

@@ -50,8 +50,8 @@ const LOCK_MACHINE: Record<string, readonly Row[]> = {
     ],
     ['if (isSyncV2(state)) state.access', 'if (true) state.access'],
   ],
-  'dedup/requests.ts': [['state.featureLevel >= FEATURE_LEVEL_SYNC', 'true']],
   'dedup/reserve.ts': [['featureLevel < FEATURE_LEVEL_ACCESS', 'false']],
+  'dedup/storing.ts': [['state.featureLevel >= FEATURE_LEVEL_SYNC', 'true']],
   'grants/revoked-names.ts': [['featureLevel >= FEATURE_LEVEL_ISOLATION', 'true']],
   'snapshot/claim-reader.ts': [['column.level <= featureLevel', 'true', NO_LATER_COLUMN]],
   'snapshot/restored-state.ts': [
@@ -60,12 +60,11 @@ const LOCK_MACHINE: Record<string, readonly Row[]> = {
   ],
   'snapshot/restorer.ts': [
     ['state.featureLevel >= FEATURE_LEVEL_SYNC) sessions', 'true) sessions'],
-    ['state.featureLevel >= FEATURE_LEVEL_SYNC && (results', '(results'],
   ],
+  'snapshot/result-rows.ts': [['state.featureLevel >= FEATURE_LEVEL_SYNC', 'true']],
   'snapshot/rows.ts': [
     ['(state.featureLevel >= FEATURE_LEVEL_SYNC)', '(true)'],
     ['level <= featureLevel', 'true', NO_LATER_COLUMN],
-    ['state.featureLevel >= FEATURE_LEVEL_SYNC && (results', '(results'],
   ],
   'snapshot/writer.ts': [['state.featureLevel > FEATURE_LEVEL_FIRST', 'true']],
   'sync/apply-journal.ts': [['!isSyncV2(state)', 'false']],

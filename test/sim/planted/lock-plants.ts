@@ -84,27 +84,27 @@ export const LOCK_PLANTS: readonly Plant[] = [
   },
   {
     name: 'results: a refusal is not stored',
-    file: 'core/locks/dedup/requests.ts',
+    file: 'core/locks/dedup/storing.ts',
     find: '(command.requestKind === RequestKind.None) return;',
     replace: '(command.requestKind === RequestKind.None || outcome.code !== 0) return;',
   },
   {
     name: 'results: an id with other parameters gets the result of the first',
     file: 'core/locks/dedup/requests.ts',
-    find: 'if (!isSame && results.anyParameters[slot] === 0) {',
-    replace: 'if (!isSame && results.anyParameters[slot] === 2) {',
+    find: 'isSame || record.numbers[Field.AnyParameters] === 1',
+    replace: 'isSame || record.numbers[Field.AnyParameters] !== 2',
   },
   {
     name: 'results: a free-form result is forgotten after a tenth of a second',
-    file: 'core/locks/dedup/requests.ts',
-    find: 'settings.resultRetentionMs, results.notAfter[slot]',
-    replace: '100, results.notAfter[slot]',
+    file: 'core/locks/dedup/storing.ts',
+    find: 'settings.resultRetentionMs, numbers[Field.NotAfter]',
+    replace: '100, numbers[Field.NotAfter]',
   },
   {
     name: 'results: an id is forgotten before its not_after',
-    file: 'core/locks/dedup/requests.ts',
-    find: 'Math.max(now + settings.resultRetentionMs, results.notAfter[slot] as number)',
-    replace: 'now + settings.resultRetentionMs + 0 * (results.notAfter[slot] as number)',
+    file: 'core/locks/dedup/storing.ts',
+    find: 'Math.max(now + settings.resultRetentionMs, numbers[Field.NotAfter]!)',
+    replace: 'now + settings.resultRetentionMs',
   },
   {
     name: 'results: a first arrival at its not_after is carried out',
@@ -116,8 +116,8 @@ export const LOCK_PLANTS: readonly Plant[] = [
   {
     name: 'results: one id of two principals is one request',
     file: 'core/locks/dedup/requests.ts',
-    find: 'results.findFree(principal, bytes, offset, length);',
-    replace: 'results.findFree(Math.min(principal, 1), bytes, offset, length);',
+    find: 'freeResults.find(principal, bytes, offset, length);',
+    replace: 'freeResults.find(Math.min(principal, 1), bytes, offset, length);',
   },
   {
     name: 'results: who steps down says NOT_LEADER of what may still commit',
@@ -139,8 +139,8 @@ export const LOCK_PLANTS: readonly Plant[] = [
     name: 'results: a cancel of what was acknowledged is answered all the same',
     every: AIM_EVERY['reused ids'],
     file: 'core/locks/commands/cancel.ts',
-    find: 'if (results.state[target] === ResultState.Acknowledged) {',
-    replace: 'if (results.state[target] === ResultState.Acknowledged && target < 0) {',
+    find: 'if (results.load(target).state === ResultState.Acknowledged) {',
+    replace: 'if (results.load(target).state === ResultState.Acknowledged && target < 0) {',
   },
   {
     name: 'results: an id on another lock gets the result of the first',

@@ -25,14 +25,15 @@ function slowNode(): FedReplica {
 
 /** Counts the reads of columns of which every loop over rows reads one. Returns the undo. */
 function countVisits(state: MachineState, onVisit: () => void): () => void {
-  const { locks, leases, waits, results } = state;
-  const wheels = [leases.deadlines, waits.deadlines, results.retentions];
+  const { locks, leases, waits, results, freeResults } = state;
+  const wheels = [leases.deadlines, waits.deadlines, freeResults.retentions];
   const columns: (readonly [object, string])[] = [
     [locks, 'holder'],
     [leases, 'session'],
     [waits, 'session'],
     [results, 'session'],
     [results.slots, 'liveFlags'],
+    [freeResults.slots, 'liveFlags'],
     ...wheels.map((wheel) => [wheel, 'deadlines'] as const),
   ];
   const undos = columns.map(([owner, key]) => {

@@ -5,7 +5,8 @@ import { ErrorCode, OutcomeCode } from '../../../schema/errors.js';
 import { RequestKind } from '../../../schema/flat-fields.js';
 import { DEFAULT_OPTIONS } from '../../../schema/rows/lease-options.js';
 import type { Command } from '../command.js';
-import { answerKnown, refuseField, storePending, storeResult } from '../dedup/requests.js';
+import { answerKnown, refuseField } from '../dedup/requests.js';
+import { storePending, storeResult } from '../dedup/storing.js';
 import { describeCycle, findCycle } from '../grants/deadlock.js';
 import { expireLockIfDue } from '../grants/hand-over.js';
 import { firstClaim, fits } from '../grants/holders.js';
@@ -35,7 +36,7 @@ export function applyAcquire(state: MachineState, command: Command, outcome: Out
     return;
   }
   const wait = decide(state, command, outcome);
-  if (wait !== NONE) state.waits.result[wait] = storePending(state, command, wait);
+  if (wait !== NONE) storePending(state, command, wait);
   else if (!mayBeResent(outcome)) storeResult(state, command, outcome);
 }
 

@@ -9,20 +9,20 @@ import { RequestKind } from '../../../schema/flat-fields.js';
 import type { Command } from '../command.js';
 import {
   answerKnown,
-  cancelUnheardFree,
-  cancelUnheardSequence,
   findFreeResult,
   isBeyondWindow,
   refuseField,
-  storeResult,
+  resultsOf,
+  waitOf,
 } from '../dedup/requests.js';
-import { freeResultsBound } from '../dedup/reserve.js';
+import { areFreeResultsFull } from '../dedup/reserve.js';
+import { cancelUnheardFree, cancelUnheardSequence, storeResult } from '../dedup/storing.js';
 import { expireLockIfDue, handOver } from '../grants/hand-over.js';
 import { leaveQueue } from '../grants/queue-rules.js';
 import type { MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
 import { redirects } from '../shards/routing.js';
-import { ResultState } from '../tables/result-table.js';
+import { Field, type ResultSource, ResultState } from '../tables/stored-result.js';
 import { NONE } from '../tables/table.js';
 import { enterSession, isSessionLive } from './sessions.js';
 
@@ -40,7 +40,7 @@ export function applyCancel(state: MachineState, command: Command, outcome: Outc
       : findFreeTarget(state, command, outcome);
   if (outcome.code === OutcomeCode.Ok) {
     if (target === NONE) outcome.cause = OutcomeCode.Cancelled;
-    else cancelTarget(state, target, outcome);
+    else cancelTarget(state, resultsOf(state, command.targetKind), target, outcome);
   }
   const isFinal = outcome.code === OutcomeCode.Ok || outcome.code === OutcomeCode.SessionExpired;
   if (isFinal) storeResult(state, command, outcome);
@@ -92,7 +92,7 @@ function findFreeTarget(state: MachineState, command: Command, outcome: Outcome)
   if (slot !== NONE) return slot;
   const { bytes, lockNameOffset: at, lockNameBytes, checkedEpoch } = command;
   if (at >= 0 && redirects(state, bytes, at, lockNameBytes, checkedEpoch, outcome)) return NONE;
-  if (state.results.freeCount >= freeResultsBound(state, command.kind)) {
+  if (areFreeResultsFull(state, command.kind)) {
     refuseField(outcome, OutcomeCode.Limit, 'request');
   } else {
     cancelUnheardFree(state, command);
@@ -100,31 +100,25 @@ function findFreeTarget(state: MachineState, command: Command, outcome: Outcome)
   return NONE;
 }
 
-function cancelTarget(state: MachineState, target: number, outcome: Outcome): void {
-  const { results, waits } = state;
-  if (results.state[target] === ResultState.Acknowledged) {
+function cancelTarget(
+  state: MachineState,
+  results: ResultSource,
+  target: number,
+  outcome: Outcome,
+): void {
+  if (results.load(target).state === ResultState.Acknowledged) {
     outcome.code = OutcomeCode.RequestForgotten;
     return;
   }
-  if (results.state[target] === ResultState.Pending) {
-    expireLockIfDue(state, waits.lock[results.wait[target] as number] as number);
-  }
-  if (results.state[target] === ResultState.Pending) {
-    leaveQueue(state, results.wait[target] as number, OutcomeCode.Cancelled);
+  const queued = waitOf(state, results.load(target));
+  if (queued !== NONE) expireLockIfDue(state, state.waits.lock[queued] as number);
+  const wait = waitOf(state, results.load(target));
+  if (wait !== NONE) {
+    leaveQueue(state, wait, OutcomeCode.Cancelled);
     handOver(state);
   }
-  const code = results.code[target] as number;
-  outcome.cause = code;
-  if (code !== OutcomeCode.Ok || results.kind[target] !== CommandKind.Acquire) return;
-  const at = target * 8;
-  outcome.id0 = results.words[at] as number;
-  outcome.id1 = results.words[at + 1] as number;
-  outcome.id2 = results.words[at + 2] as number;
-  outcome.id3 = results.words[at + 3] as number;
-  outcome.token = results.token[target] as number;
-  outcome.revision = results.revision[target] as number;
-  outcome.deadline = results.deadline[target] as number;
-  outcome.ttlMs = results.ttlMs[target] as number;
-  outcome.holderSince = results.holderSince[target] as number;
-  outcome.holderPrincipal = results.holderPrincipal[target] as number;
+  const record = results.load(target);
+  outcome.cause = record.numbers[Field.Code]! | 0;
+  const isGrant = record.numbers[Field.Kind] === CommandKind.Acquire;
+  if (outcome.cause === OutcomeCode.Ok && isGrant) record.readGrant(outcome);
 }

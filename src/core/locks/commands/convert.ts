@@ -6,7 +6,8 @@
 import { OutcomeCode } from '../../../schema/errors.js';
 import { Mode } from '../../../schema/primitives.js';
 import type { Command } from '../command.js';
-import { answerKnown, storeResult } from '../dedup/requests.js';
+import { answerKnown } from '../dedup/requests.js';
+import { storeResult } from '../dedup/storing.js';
 import { expireLockIfDue, handOver } from '../grants/hand-over.js';
 import { delaysOf, holdersOf } from '../grants/holders.js';
 import { downgrade, upgrade } from '../grants/lease-rules.js';

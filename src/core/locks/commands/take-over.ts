@@ -5,7 +5,8 @@
 
 import { OutcomeCode } from '../../../schema/errors.js';
 import type { Command } from '../command.js';
-import { answerKnown, storeResult } from '../dedup/requests.js';
+import { answerKnown } from '../dedup/requests.js';
+import { storeResult } from '../dedup/storing.js';
 import { leaseDeadline } from '../grants/deadlines.js';
 import { endOverdueLease, expireLockIfDue } from '../grants/hand-over.js';
 import { moveLease } from '../grants/lease-rules.js';

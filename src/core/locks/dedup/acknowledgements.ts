@@ -8,7 +8,7 @@ import { OutcomeCode } from '../../../schema/errors.js';
 import type { Command } from '../command.js';
 import type { Job } from '../jobs.js';
 import type { MachineState } from '../machine-state.js';
-import { ResultState } from '../tables/result-table.js';
+import { ResultState } from '../tables/stored-result.js';
 import { NONE } from '../tables/table.js';
 
 /** A cumulative ack that rises by more sequences than this is applied by a job. */
@@ -111,7 +111,8 @@ function* raiseAckFar(state: MachineState, session: number, ack: number): Job {
   let wait = sessions.firstWait[session] as number;
   for (; wait !== NONE; wait = waits.nextInSession[wait] as number) {
     const result = waits.result[wait] as number;
-    if (results.session[result] === session && (results.sequence[result] as number) <= ack) {
+    const isOwn = result !== NONE && results.session[result] === session;
+    if (isOwn && (results.sequence[result] as number) <= ack) {
       state.isAckRefused = true;
       return;
     }

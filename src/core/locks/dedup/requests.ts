@@ -1,6 +1,6 @@
 /**
- * Request deduplication: a request id has one effect and one stable result (I6). Stores and replays
- * results.
+ * Request deduplication: a request id has one effect and one stable result (I6). Finds and replays
+ * the results that storing.ts has stored.
  */
 
 import { assert } from '../../../collections/assert.js';
@@ -9,17 +9,20 @@ import { CommandKind } from '../../../schema/commands.js';
 import { OutcomeCode } from '../../../schema/errors.js';
 import { RequestKind } from '../../../schema/flat-fields.js';
 import { changeAheadMs } from '../../../schema/not-after.js';
-import { hashSlotOf } from '../../../schema/shards/hash-slot.js';
-import { FEATURE_LEVEL_SYNC } from '../../../schema/shards/layout.js';
 import type { Command } from '../command.js';
 import type { MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
-import { ResultState } from '../tables/result-table.js';
 import { SessionState } from '../tables/session-table.js';
+import {
+  Field,
+  type ResultSource,
+  ResultState,
+  type StoredResult,
+} from '../tables/stored-result.js';
 import { NONE } from '../tables/table.js';
-import { advanceFloor, applyAcknowledgements } from './acknowledgements.js';
+import { applyAcknowledgements } from './acknowledgements.js';
 import { digestParameters } from './parameters.js';
-import { freeResultsBound } from './reserve.js';
+import { areFreeResultsFull } from './reserve.js';
 
 /** Refuses with BAD_REQUEST or LIMIT, naming the field. */
 export function refuseField(outcome: Outcome, code: number, field: string): void {
@@ -41,6 +44,19 @@ export function sessionOf(state: MachineState, command: Command): number {
     : NONE;
 }
 
+/** The table that has the results of this kind of request id. */
+export function resultsOf(state: MachineState, requestKind: number): ResultSource {
+  return requestKind === RequestKind.Sequence ? state.results : state.freeResults;
+}
+
+/** The slot of the wait of a pending record; NONE for any other record. */
+export function waitOf({ waits }: MachineState, record: StoredResult): number {
+  if (record.state !== ResultState.Pending) return NONE;
+  const wait = waits.findPlace(record.numbers[Field.Revision]!);
+  assert(wait !== NONE, 'I6: a pending result has a wait');
+  return wait;
+}
+
 /**
  * Answers a request that is a retry, has been forgotten, or cannot be admitted. Returns true if
  * `outcome` is the answer, false if the command must run and its result be stored. The caller has
@@ -60,10 +76,10 @@ export function answerKnown(
       : findFree(state, command, outcome);
   if (outcome.code !== OutcomeCode.Ok) return true;
   if (slot === NONE) return false;
-  const results = state.results;
-  const isPending = results.state[slot] === ResultState.Pending;
-  if (isPending) expireIfDue(state, state.waits.lock[results.wait[slot] as number] as number);
-  answerStored(state, slot, outcome);
+  const results = resultsOf(state, command.requestKind);
+  const wait = waitOf(state, results.load(slot));
+  if (wait !== NONE) expireIfDue(state, state.waits.lock[wait] as number);
+  answerStored(state, results.load(slot), outcome);
   // The record of a request that was cancelled before it arrived has no kind.
   outcome.kind = command.kind;
   return true;
@@ -130,7 +146,7 @@ function findFree(state: MachineState, command: Command, outcome: Outcome): numb
   } else if (command.notAfter >= 0 && now >= command.notAfter) {
     outcome.code = OutcomeCode.DeadlinePassed;
     if (!isAcquire) outcome.message = expiredMessage(command.notAfter, now);
-  } else if (state.results.freeCount >= freeResultsBound(state, command.kind)) {
+  } else if (areFreeResultsFull(state, command.kind)) {
     refuseField(outcome, OutcomeCode.Limit, 'request');
   }
   return NONE;
@@ -144,25 +160,23 @@ export function findFreeResult(
   offset: number,
   length: number,
 ): number {
-  const results = state.results;
-  const slot = results.findFree(principal, bytes, offset, length);
-  if (slot === NONE || !results.retentions.has(slot)) return slot;
-  if (results.retentions.deadlineOf(slot) > state.now) return slot;
-  results.remove(slot);
+  const { freeResults } = state;
+  const slot = freeResults.find(principal, bytes, offset, length);
+  if (slot === NONE || !freeResults.isOver(slot, state.now)) return slot;
+  freeResults.remove(slot);
   return NONE;
 }
 
-function answerStored(state: MachineState, slot: number, outcome: Outcome): void {
-  const results = state.results;
-  const isSame =
-    results.digest0[slot] === state.parameters0 && results.digest1[slot] === state.parameters1;
-  if (!isSame && results.anyParameters[slot] === 0) {
-    outcome.code = OutcomeCode.RequestMismatch;
-    return;
-  }
-  results.read(slot, outcome);
+function answerStored(state: MachineState, record: StoredResult, outcome: Outcome): void {
+  const isSame = record.hasParameters(state.parameters0, state.parameters1);
+  if (isSame || record.numbers[Field.AnyParameters] === 1) replay(record, outcome);
+  else outcome.code = OutcomeCode.RequestMismatch;
+}
+
+function replay(record: StoredResult, outcome: Outcome): void {
+  record.readAnswer(outcome);
   outcome.replay = true;
-  if (results.state[slot] === ResultState.Pending) outcome.code = OutcomeCode.Queued;
+  if (record.state === ResultState.Pending) outcome.code = OutcomeCode.Queued;
 }
 
 /**
@@ -172,15 +186,13 @@ function answerStored(state: MachineState, slot: number, outcome: Outcome): void
 export function recallResult(state: MachineState, command: Command, outcome: Outcome): boolean {
   if (command.requestKind === RequestKind.None) return false;
   const slot = findStored(state, command);
-  const { results } = state;
-  if (slot === NONE || results.state[slot] === ResultState.Acknowledged) return false;
+  if (slot === NONE) return false;
+  const record = resultsOf(state, command.requestKind).load(slot);
+  if (record.state === ResultState.Acknowledged) return false;
   digestParameters(state, command);
-  if (results.digest0[slot] !== state.parameters0) return false;
-  if (results.digest1[slot] !== state.parameters1) return false;
-  results.read(slot, outcome);
+  if (!record.hasParameters(state.parameters0, state.parameters1)) return false;
+  replay(record, outcome);
   outcome.kind = command.kind;
-  outcome.replay = true;
-  if (results.state[slot] === ResultState.Pending) outcome.code = OutcomeCode.Queued;
   return true;
 }
 
@@ -191,112 +203,5 @@ function findStored(state: MachineState, command: Command): number {
     return session === NONE ? NONE : results.findSequence(session, command.sequence);
   }
   const { principal, bytes, requestOffset, requestBytes } = command;
-  return results.findFree(principal, bytes, requestOffset, requestBytes);
-}
-
-/** Stores `outcome` as the final result of a request that answerKnown called new. */
-export function storeResult(state: MachineState, command: Command, outcome: Outcome): void {
-  if (command.requestKind === RequestKind.None) return;
-  const slot = createRecord(state, command);
-  state.results.write(slot, outcome);
-  becomeFinal(state, slot);
-}
-
-/** Records that the request's answer is its wait's. Returns the result's slot. */
-export function storePending(state: MachineState, command: Command, wait: number): number {
-  const slot = createRecord(state, command);
-  const results = state.results;
-  results.writeBare(slot, OutcomeCode.Ok, command.kind, state.now);
-  results.wait[slot] = wait;
-  results.revision[slot] = state.waits.place[wait] as number;
-  return slot;
-}
-
-/** Returns -1 if the names of a set are in different hash slots. */
-function commonHashSlot(command: Command): number {
-  const slotAt = (at: number): number =>
-    hashSlotOf(command.bytes, command.nameOffsetAt(at), command.nameBytesAt(at));
-  const first = slotAt(0);
-  for (let at = 1; at < command.nameCount; at += 1) if (slotAt(at) !== first) return -1;
-  return first;
-}
-
-function createRecord(state: MachineState, command: Command): number {
-  const results = state.results;
-  let slot: number;
-  if (command.requestKind === RequestKind.Sequence) {
-    const floor = state.sessions.floor[state.currentSession] as number;
-    assert(command.sequence > floor, 'I6: a forgotten sequence is not carried out');
-    slot = results.createSequence(state.currentSession, command.sequence, command.principal);
-    advanceFloor(state, state.currentSession);
-  } else {
-    slot = results.createFree(
-      command.principal,
-      command.bytes,
-      command.requestOffset,
-      command.requestBytes,
-    );
-    results.notAfter[slot] = command.notAfter;
-    const isRouted = command.notAfter >= 0 && command.kind === CommandKind.Acquire;
-    if (isRouted && state.featureLevel >= FEATURE_LEVEL_SYNC) {
-      results.hashSlot[slot] = commonHashSlot(command);
-    }
-  }
-  results.digest0[slot] = state.parameters0;
-  results.digest1[slot] = state.parameters1;
-  return slot;
-}
-
-/** Stores `outcome` as the final result of a request whose wait has ended. */
-export function finishPending(state: MachineState, slot: number, outcome: Outcome): void {
-  const results = state.results;
-  assert(results.state[slot] === ResultState.Pending, 'I6: a result becomes final once');
-  outcome.kind = results.kind[slot] as number;
-  outcome.entryTime = state.now;
-  results.write(slot, outcome);
-  results.wait[slot] = NONE;
-  becomeFinal(state, slot);
-}
-
-function becomeFinal(state: MachineState, slot: number): void {
-  const { results, sessions, settings, now } = state;
-  results.digest.touch(slot);
-  results.state[slot] = ResultState.Final;
-  const session = results.session[slot] as number;
-  if (session !== NONE) {
-    sessions.finals[session] = (sessions.finals[session] as number) + 1;
-    return;
-  }
-  const keepUntil = Math.max(now + settings.resultRetentionMs, results.notAfter[slot] as number);
-  results.retentions.push(slot, keepUntil);
-}
-
-/** Records CANCELLED for a sequence that has not arrived, so that it can have no effect. */
-export function cancelUnheardSequence(
-  state: MachineState,
-  session: number,
-  sequence: number,
-  principal: number,
-): void {
-  const slot = state.results.createSequence(session, sequence, principal);
-  advanceFloor(state, session);
-  writeCancelled(state, slot);
-}
-
-/** Records CANCELLED for a free-form id that has not arrived. */
-export function cancelUnheardFree(state: MachineState, command: Command): void {
-  const slot = state.results.createFree(
-    command.principal,
-    command.bytes,
-    command.targetOffset,
-    command.targetBytes,
-  );
-  writeCancelled(state, slot);
-}
-
-function writeCancelled(state: MachineState, slot: number): void {
-  const results = state.results;
-  results.anyParameters[slot] = 1;
-  results.writeBare(slot, OutcomeCode.Cancelled, 0, state.now);
-  becomeFinal(state, slot);
+  return state.freeResults.find(principal, bytes, requestOffset, requestBytes);
 }

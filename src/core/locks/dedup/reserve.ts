@@ -21,16 +21,13 @@ export function withReserves(bound: number, reserves: number): number {
   return bound + reserves * Math.ceil(bound * RESERVE_SHARE);
 }
 
-/** The number of free-form results at which a command is refused. */
-export function freeResultsBound(
-  {
-    settings,
-    featureLevel,
-  }: Pick<MachineState, 'featureLevel'> & {
-    readonly settings: { readonly freeResultsMax: number };
-  },
-  kind: number,
-): number {
-  const reserves = featureLevel < FEATURE_LEVEL_ACCESS ? 0 : reservesOf(kind);
-  return withReserves(settings.freeResultsMax, reserves);
+/** The number of free-form results at which a command is refused, if their bound is `bound`. */
+export function freeResultsBound(bound: number, featureLevel: number, kind: number): number {
+  return withReserves(bound, featureLevel < FEATURE_LEVEL_ACCESS ? 0 : reservesOf(kind));
+}
+
+/** True if `freeResultsMax` leaves a command no room for a further free-form result. */
+export function areFreeResultsFull(state: MachineState, kind: number): boolean {
+  const { freeResults, settings, featureLevel } = state;
+  return freeResults.count >= freeResultsBound(settings.freeResultsMax, featureLevel, kind);
 }

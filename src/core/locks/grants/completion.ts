@@ -9,8 +9,8 @@ export class Completion {
   place = 0;
   /** The number of its session; 0 for none. */
   session = 0;
-  /** The byte handle of its free-form request id; 0 for a sequence. */
-  request = 0;
+  /** The slot of the result of its free-form request id; -1 for a sequence. */
+  freeResult = -1;
   /** Its sequence, if it has no such id. */
   sequence = 0;
   /** The slots of the locks that it left without a grant. Not set for a grant. */

@@ -3,7 +3,7 @@
  * what is overdue on a lock before a command reads it. docs/reference/semantics.md has the order.
  */
 import { assert } from '../../../collections/assert.js';
-import { finishPending } from '../dedup/requests.js';
+import { finishPending } from '../dedup/storing.js';
 import type { Job } from '../jobs.js';
 import type { MachineState } from '../machine-state.js';
 import { NONE } from '../tables/table.js';
@@ -80,7 +80,7 @@ function grantWaiter(state: MachineState, wait: number): void {
   }
   const { outcome } = addCompletion(state, wait);
   showGrant(state, lease, outcome);
-  finishPending(state, waits.result[wait] as number, outcome);
+  finishPending(state, wait, outcome);
   removeWait(state, wait);
 }
 

@@ -6,7 +6,7 @@ import { assert } from '../../../collections/assert.js';
 import { linkAt } from '../../../collections/slot-list.js';
 import { EventKind } from '../../../schema/events.js';
 import type { LeaseOptions } from '../../../schema/rows/lease-options.js';
-import { finishPending } from '../dedup/requests.js';
+import { finishPending } from '../dedup/storing.js';
 import type { MachineState } from '../machine-state.js';
 import { ClaimFlag } from '../tables/claim-table.js';
 import { chargeClaim, refundClaim } from '../tables/state-size.js';
@@ -134,8 +134,9 @@ export function addCompletion(state: MachineState, wait: number): Completion {
   const completion = state.completions.add(waits.place[wait] as number);
   const session = waits.session[wait] as number;
   completion.session = session === NONE ? 0 : (sessions.number[session] as number);
-  completion.request = results.free[waits.result[wait] as number] as number;
-  completion.sequence = results.sequence[waits.result[wait] as number] as number;
+  const result = waits.result[wait] as number;
+  completion.freeResult = waits.freeResult[wait] as number;
+  completion.sequence = result === NONE ? 0 : (results.sequence[result] as number);
   return completion;
 }
 
@@ -149,7 +150,7 @@ export function leaveQueue(state: MachineState, wait: number, code: number): voi
   completion.outcome.code = code;
   completion.outcome.revision = state.revision + 1;
   for (const lock of locks) waitEvent(state, wait, lock, EventKind.Left, code, options);
-  finishPending(state, waits.result[wait] as number, completion.outcome);
+  finishPending(state, wait, completion.outcome);
   removeWait(state, wait);
   for (const lock of locks) {
     onReservedLeft(state, lock);

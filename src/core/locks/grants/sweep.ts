@@ -41,7 +41,7 @@ export function beginSweep(state: MachineState): void {
 }
 
 function isQuiet(state: MachineState): boolean {
-  const { locks, leases, waits, sessions, results, now } = state;
+  const { locks, leases, waits, sessions, freeResults, now } = state;
   return (
     locks.idleCount <= state.settings.idleLocksMax &&
     state.grantsFrom === 0 &&
@@ -49,12 +49,12 @@ function isQuiet(state: MachineState): boolean {
     waits.deadlines.isQuiet(now) &&
     sessions.deadlines.isQuiet(now) &&
     sessions.retentions.isQuiet(now) &&
-    results.retentions.isQuiet(now)
+    freeResults.retentions.isQuiet(now)
   );
 }
 
 function* sweep(state: MachineState): Job {
-  const { leases, waits, sessions, results, now } = state;
+  const { leases, waits, sessions, freeResults, now } = state;
   yield* forgetIdleLocks(state);
   while (!leases.deadlines.advance(now, WHEEL_VISITS)) yield;
   const areLeasesDrained = yield* sweepLeases(state);
@@ -64,7 +64,7 @@ function* sweep(state: MachineState): Job {
   while (!sessions.deadlines.advance(now, WHEEL_VISITS)) yield;
   const areSessionsDrained = yield* sweepSessions(state);
   state.isDrained = areLeasesDrained && areWaitsDrained && isGraceOver && areSessionsDrained;
-  while (!results.retentions.advance(now, WHEEL_VISITS)) yield;
+  while (!freeResults.retentions.advance(now, WHEEL_VISITS)) yield;
   yield* sweepResults(state);
   while (!sessions.retentions.advance(now, WHEEL_VISITS)) yield;
   yield* sweepEndedSessions(state);
@@ -137,11 +137,11 @@ function* sweepSessions(state: MachineState): Sweep {
 }
 
 function* sweepResults(state: MachineState): Job {
-  const { results, settings, now } = state;
+  const { freeResults, settings, now } = state;
   for (let freed = 0; freed < settings.expiriesPerEntryMax; freed += 1) {
-    const result = results.retentions.due(now);
+    const result = freeResults.retentions.due(now);
     if (result === NONE) return;
-    results.remove(result);
+    freeResults.remove(result);
     yield;
   }
 }

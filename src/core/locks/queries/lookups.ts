@@ -6,8 +6,8 @@ import type { Command } from '../command.js';
 import { leaseDeadline } from '../grants/deadlines.js';
 import type { MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
-import { ResultState } from '../tables/result-table.js';
 import { SessionState } from '../tables/session-table.js';
+import { ResultState, type StoredResult } from '../tables/stored-result.js';
 import { NONE } from '../tables/table.js';
 import { type HolderReading, readHolder } from './lock-state.js';
 
@@ -22,7 +22,7 @@ export function lookupSequence(
   outcome: Outcome,
 ): LookupState {
   const slot = state.results.findSequence(session, sequence);
-  if (slot !== NONE) return lookupSlot(state, slot, outcome);
+  if (slot !== NONE) return lookupRecord(state.results.load(slot), outcome);
   return sequence <= (state.sessions.floor[session] as number) ? 'forgotten' : 'unknown';
 }
 
@@ -33,19 +33,17 @@ export function lookupFree(
   id: Uint8Array,
   outcome: Outcome,
 ): LookupState {
-  const { results } = state;
-  const slot = results.findFree(principal, id, 0, id.length);
-  if (slot === NONE) return 'unknown';
-  const isOver = results.retentions.has(slot) && results.retentions.deadlineOf(slot) <= state.now;
-  return isOver ? 'unknown' : lookupSlot(state, slot, outcome);
+  const { freeResults } = state;
+  const slot = freeResults.find(principal, id, 0, id.length);
+  if (slot === NONE || freeResults.isOver(slot, state.now)) return 'unknown';
+  return lookupRecord(freeResults.load(slot), outcome);
 }
 
-function lookupSlot(state: MachineState, slot: number, outcome: Outcome): LookupState {
-  const { results } = state;
-  if (results.state[slot] === ResultState.Acknowledged) return 'forgotten';
-  results.read(slot, outcome);
+function lookupRecord(record: StoredResult, outcome: Outcome): LookupState {
+  if (record.state === ResultState.Acknowledged) return 'forgotten';
+  record.readAnswer(outcome);
   outcome.replay = true;
-  return results.state[slot] === ResultState.Pending ? 'queued' : 'done';
+  return record.state === ResultState.Pending ? 'queued' : 'done';
 }
 
 /** The state of a lease. */

@@ -3,8 +3,8 @@
 import type { IdWords } from '../../../schema/rows/define.js';
 import type { Command } from '../command.js';
 import type { MachineState } from '../machine-state.js';
-import { ResultState } from '../tables/result-table.js';
 import { SessionState } from '../tables/session-table.js';
+import { ResultState } from '../tables/stored-result.js';
 import { NONE } from '../tables/table.js';
 
 /** What a session attach needs to know. */

@@ -4,10 +4,10 @@ import { addHashSlots, hashSlotOf, noHashSlots } from '../../../schema/shards/ha
 import { type Table, tableOf } from '../../../schema/shards/table.js';
 import type { Job } from '../jobs.js';
 import type { MachineState } from '../machine-state.js';
-import { NONE } from '../tables/table.js';
+import { Field } from '../tables/stored-result.js';
 
 const LOCKS_PER_STEP = 8;
-const RESULTS_PER_STEP = 64;
+const RESULTS_PER_STEP = 8;
 
 /** The results that a retry looks for by a lock's name. A request cancelled early has kind 0. */
 const ROUTED_KINDS: readonly number[] = [
@@ -20,7 +20,7 @@ const ROUTED_KINDS: readonly number[] = [
 
 /** Sets `state.hashSlotScan`. A result that does not record its hash slot counts for all. */
 export function* scanHashSlots(state: MachineState, table: Table): Job {
-  const { locks, results, store, shards, now } = state;
+  const { locks, freeResults, store, shards, now } = state;
   const busy = noHashSlots();
   for (let lock = 0; lock <= locks.slots.highest; lock += 1) {
     if (lock % LOCKS_PER_STEP === 0) yield;
@@ -31,12 +31,13 @@ export function* scanHashSlots(state: MachineState, table: Table): Job {
   }
   const kept = noHashSlots();
   let [detourMs, keptMs] = [0, 0];
-  for (let result = 0; result <= results.slots.highest; result += 1) {
+  for (let result = 0; result <= freeResults.slots.highest; result += 1) {
     if (result % RESULTS_PER_STEP === 0) yield;
-    if (!results.isLive(result) || results.session[result] !== NONE) continue;
-    if (!ROUTED_KINDS.includes(results.kind[result] as number)) continue;
-    const leftMs = results.retentionOf(result) - now;
-    const hashSlot = results.hashSlot[result] as number;
+    if (!freeResults.isLive(result)) continue;
+    const { numbers } = freeResults.load(result);
+    if (!ROUTED_KINDS.includes(numbers[Field.Kind]!)) continue;
+    const leftMs = numbers[Field.Retention]! - now;
+    const hashSlot = numbers[Field.HashSlot]!;
     if (hashSlot === -1) detourMs = Math.max(detourMs, leftMs);
     else {
       addHashSlots(kept, hashSlot);

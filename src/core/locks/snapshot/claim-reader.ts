@@ -133,7 +133,6 @@ export class ClaimReader {
     const sessionRow = input.u32();
     waits.session[slot] = slotOf(sessionRow);
     waits.principal[slot] = input.u32();
-    waits.result[slot] = NONE;
     waits.queuedAt[slot] = input.number();
     waits.until[slot] = input.number();
     waits.keptUntil[slot] = input.number();

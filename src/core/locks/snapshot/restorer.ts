@@ -13,18 +13,16 @@ import {
   type SettingName,
   settingNameOf,
 } from '../../../schema/settings.js';
-import { HASH_SLOTS } from '../../../schema/shards/hash-slot.js';
 import { FEATURE_LEVEL_SYNC } from '../../../schema/shards/layout.js';
 import { RECORD_BYTES_MAX } from '../access/records.js';
 import { enterLevel } from '../feature-levels.js';
 import { LockMachine } from '../lock-machine.js';
 import { MachineState } from '../machine-state.js';
 import { DigestMode } from '../tables/digest-column.js';
-import { ResultState } from '../tables/result-table.js';
 import { SessionState } from '../tables/session-table.js';
-import { NONE } from '../tables/table.js';
-import { ClaimReader, isPosition, readBytes } from './claim-reader.js';
-import { NO_ROW, ROW_ORDER, RowKind, WITH_OPTIONS } from './rows.js';
+import { ClaimReader, readBytes } from './claim-reader.js';
+import { readResult } from './result-rows.js';
+import { ROW_ORDER, RowKind, WITH_OPTIONS } from './rows.js';
 import { ShardReader } from './shard-rows.js';
 
 const SETTINGS_MAX = 1_000;
@@ -274,65 +272,6 @@ function readSession(state: MachineState, input: RowReader): void {
   } else {
     sessions.retentions.push(slot, Math.max(0, retention));
   }
-}
-
-function readResult(state: MachineState, input: RowReader): boolean {
-  const { results, sessions, waits } = state;
-  const resultState = input.u8();
-  const principal = input.u32();
-  const sessionRow = input.u32();
-  const sequence = input.number();
-  input.string();
-  const { stringOffset, stringBytes } = input;
-  const isFree = stringOffset >= 0;
-  if (isFree !== (sessionRow === NO_ROW) || !isPosition(sessionRow, sessions.count)) return false;
-  const slot = isFree
-    ? results.createFree(principal, input.bytes, stringOffset, stringBytes)
-    : results.createSequence(sessionRow, sequence, principal);
-  // The new record took the next ordinal; its own is in the row, and the newest in the head.
-  results.lastOrdinal -= 1;
-  const ordinal = input.number();
-  results.ordinal[slot] = ordinal;
-  results.state[slot] = resultState;
-  results.digest0[slot] = input.u32();
-  results.digest1[slot] = input.u32();
-  results.anyParameters[slot] = input.u8();
-  results.notAfter[slot] = input.number();
-  if (state.featureLevel >= FEATURE_LEVEL_SYNC && (results.notAfter[slot] as number) >= 0) {
-    const hashSlot = input.number();
-    if (!Number.isInteger(hashSlot) || hashSlot < -1 || hashSlot >= HASH_SLOTS) return false;
-    results.hashSlot[slot] = hashSlot;
-  }
-  const retention = input.number();
-  if (retention >= 0) results.retentions.push(slot, retention);
-  const place = input.number();
-  if (resultState !== ResultState.Acknowledged) readAnswer(state, slot, input);
-  if (!isFree && resultState === ResultState.Final) {
-    sessions.finals[sessionRow] = (sessions.finals[sessionRow] as number) + 1;
-  }
-  if (place < 0) return resultState !== ResultState.Pending;
-  const wait = waits.findPlace(place);
-  if (wait === NONE || waits.result[wait] !== NONE) return false;
-  waits.result[wait] = slot;
-  results.wait[slot] = wait;
-  return resultState === ResultState.Pending;
-}
-
-function readAnswer(state: MachineState, slot: number, input: RowReader): void {
-  const { results } = state;
-  results.code[slot] = input.u8();
-  results.kind[slot] = input.u8();
-  results.cause[slot] = input.u8();
-  results.entryTime[slot] = input.number();
-  for (let i = 0; i < 8; i += 1) results.words[slot * 8 + i] = input.u32();
-  results.token[slot] = input.number();
-  results.revision[slot] = input.number();
-  results.deadline[slot] = input.number();
-  results.ttlMs[slot] = input.number();
-  results.holderSince[slot] = input.number();
-  results.holderPrincipal[slot] = input.u32();
-  const blob = readBytes(state, input);
-  if (blob !== 0) results.setBlob(slot, blob);
 }
 
 function readEnded(state: MachineState, input: RowReader): void {

@@ -13,7 +13,6 @@ import { FEATURE_LEVEL_SYNC } from '../../../schema/shards/layout.js';
 import type { MachineState, MembersReading } from '../machine-state.js';
 import type { ClaimTable } from '../tables/claim-table.js';
 import type { DisabledRule } from '../tables/disabled-names.js';
-import { ResultState } from '../tables/result-table.js';
 import { NONE } from '../tables/table.js';
 
 /** First byte of a row. Rows come in the order of this list. */
@@ -207,49 +206,6 @@ export function writeWait(
   writeBytes(state, waits.metadata[slot] as number, out);
 }
 
-export function writeResult(
-  state: MachineState,
-  slot: number,
-  positions: RowPositions,
-  out: RowWriter,
-): void {
-  const { results, waits } = state;
-  out.u8(RowKind.Result);
-  out.u8(results.state[slot] as number);
-  out.u32(results.principal[slot] as number);
-  out.u32(positionOf(positions.sessions, results.session[slot] as number));
-  out.number(results.sequence[slot] as number);
-  writeBytes(state, results.free[slot] as number, out);
-  out.number(results.ordinal[slot] as number);
-  out.u32(results.digest0[slot] as number);
-  out.u32(results.digest1[slot] as number);
-  out.u8(results.anyParameters[slot] as number);
-  out.number(results.notAfter[slot] as number);
-  if (state.featureLevel >= FEATURE_LEVEL_SYNC && (results.notAfter[slot] as number) >= 0) {
-    out.number(results.hashSlot[slot] as number);
-  }
-  out.number(results.retentionOf(slot));
-  const wait = results.wait[slot] as number;
-  out.number(wait === NONE ? -1 : (waits.place[wait] as number));
-  if (results.state[slot] !== ResultState.Acknowledged) writeAnswer(state, slot, out);
-}
-
-function writeAnswer(state: MachineState, slot: number, out: RowWriter): void {
-  const { results } = state;
-  out.u8(results.code[slot] as number);
-  out.u8(results.kind[slot] as number);
-  out.u8(results.cause[slot] as number);
-  out.number(results.entryTime[slot] as number);
-  for (let i = 0; i < 8; i += 1) out.u32(results.words[slot * 8 + i] as number);
-  out.number(results.token[slot] as number);
-  out.number(results.revision[slot] as number);
-  out.number(results.deadline[slot] as number);
-  out.number(results.ttlMs[slot] as number);
-  out.number(results.holderSince[slot] as number);
-  out.u32(results.holderPrincipal[slot] as number);
-  writeBytes(state, results.blob[slot] as number, out);
-}
-
 export function writeEnded(state: MachineState, slot: number, out: RowWriter): void {
   const { ended } = state;
   out.u8(RowKind.Ended);
@@ -285,7 +241,7 @@ function positionOf(positions: Uint32Array, slot: number): number {
   return slot === NONE ? NO_ROW : (positions[slot] as number);
 }
 
-function writeBytes(state: MachineState, handle: number, out: RowWriter): void {
+export function writeBytes(state: MachineState, handle: number, out: RowWriter): void {
   const { store } = state;
   if (handle === 0) out.absent();
   else out.string(store.pageOf(handle), store.offsetOf(handle), store.lengthOf(handle));

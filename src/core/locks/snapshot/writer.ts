@@ -10,7 +10,9 @@ import { RECORD_BYTES_MAX } from '../access/records.js';
 import type { MachineState } from '../machine-state.js';
 import type { ClaimTable } from '../tables/claim-table.js';
 import { NONE, type Table } from '../tables/table.js';
+import { writeResult } from './result-rows.js';
 import {
+  NO_ROW,
   type RowPositions,
   writeAccess,
   writeDisabled,
@@ -22,7 +24,6 @@ import {
   writeLevel,
   writeLock,
   writeMembers,
-  writeResult,
   writeSession,
   writeWait,
 } from './rows.js';
@@ -88,12 +89,8 @@ export function writeSnapshot(
     writeWait(state, wait, positions, out);
     chunks.endRow();
   }
-  const { results, ended, disabled } = state;
-  for (let slot = 0; slot <= results.slots.highest; slot += 1) {
-    if (!results.isLive(slot)) continue;
-    writeResult(state, slot, positions, out);
-    chunks.endRow();
-  }
+  writeResults(state, sessions, chunks);
+  const { ended, disabled } = state;
   for (let position = 0; position < ended.count; position += 1) {
     writeEnded(state, ended.slotAt(position), out);
     chunks.endRow();
@@ -192,6 +189,20 @@ function writeLeases(state: MachineState, positions: RowPositions, chunks: Chunk
   for (let lease = 0; lease <= leases.slots.highest; lease += 1) {
     if (!leases.isLive(lease) || leases.session[lease] !== NONE) continue;
     writeLease(state, lease, positions, chunks.out);
+    chunks.endRow();
+  }
+}
+
+function writeResults(state: MachineState, sessions: Uint32Array, chunks: ChunkWriter): void {
+  const { results, freeResults } = state;
+  for (let slot = 0; slot <= results.slots.highest; slot += 1) {
+    if (!results.isLive(slot)) continue;
+    writeResult(state, results.load(slot), sessions[results.session[slot]!]!, chunks.out);
+    chunks.endRow();
+  }
+  for (let slot = 0; slot <= freeResults.slots.highest; slot += 1) {
+    if (!freeResults.isLive(slot)) continue;
+    writeResult(state, freeResults.load(slot), NO_ROW, chunks.out);
     chunks.endRow();
   }
 }

@@ -1,13 +1,11 @@
 /**
- * One record per request id: pending while its wait is queued, then its stable result (I6). Records
- * are found by (session, sequence) or (principal, free-form id). A client acknowledges its results
- * in order, so a session's records are indexed only when another than its oldest or newest is
- * sought.
+ * The results of sessions' sequences, found by (session, sequence). A client acknowledges its
+ * results in order, so a session's records are indexed only when another than its oldest or newest
+ * is sought.
  */
 import type { ByteStore } from '../../../collections/byte-store.js';
-import { DeadlineWheel } from '../../../collections/deadline-wheel.js';
 import type { RecordHash } from '../../../collections/digest.js';
-import { HashIndex, hashBytes, hashPair } from '../../../collections/hash-index.js';
+import { HashIndex, hashPair } from '../../../collections/hash-index.js';
 import { relinkSlot } from '../../../collections/slot-list.js';
 import { CommandKind } from '../../../schema/commands.js';
 import { OutcomeCode } from '../../../schema/errors.js';
@@ -16,41 +14,25 @@ import type { Jobs } from '../jobs.js';
 import type { Outcome } from '../outcome.js';
 import type { Run } from '../runs/run.js';
 import type { SessionTable } from './session-table.js';
+import { Field, type ResultSource, ResultState, StoredResult, Word } from './stored-result.js';
 import { CAPACITY_INITIAL, NONE, Table } from './table.js';
 import { RESULT_UNIT_SHIFT, type Usage } from './usage.js';
 
-const TAG_RESULT = 5;
 /** A session's results are scanned linearly up to this count, and indexed above it. */
 const WALKED_MAX = 8;
 /** Above this count they are indexed without a lookup, so that indexing is never a long job. */
 const UNINDEXED_MAX = 2_048;
 
-export const ResultState = {
-  /** The request's wait is queued. */
-  Pending: 0,
-  Final: 1,
-  /** Sequence only: acknowledged above the floor; the result itself is dropped. */
-  Acknowledged: 2,
-} as const;
-
-export class ResultTable extends Table {
+export class ResultTable extends Table implements ResultSource {
   state = new Uint8Array(CAPACITY_INITIAL);
   principal = new Uint32Array(CAPACITY_INITIAL);
-  /** Session slot for a sequence, NONE for a free-form id. */
+  /** The slot of its session. */
   session = new Int32Array(CAPACITY_INITIAL);
   sequence = new Float64Array(CAPACITY_INITIAL);
-  /** Byte handle of the free-form id, 0 for a sequence. */
-  free = new Uint32Array(CAPACITY_INITIAL);
   /** Digest of the parameters. Ignored if anyParameters is set (cancelled before it arrived). */
   digest0 = new Int32Array(CAPACITY_INITIAL);
   digest1 = new Int32Array(CAPACITY_INITIAL);
   anyParameters = new Uint8Array(CAPACITY_INITIAL);
-  notAfter = new Float64Array(CAPACITY_INITIAL);
-  /** With `notAfter`, from feature level 10: the hash slot of all its names; otherwise -1. */
-  hashSlot = new Int32Array(CAPACITY_INITIAL);
-  /** Wait slot while pending, else NONE. */
-  wait = new Int32Array(CAPACITY_INITIAL);
-  /** Rises with each record: breaks ties of retention. */
   ordinal = new Float64Array(CAPACITY_INITIAL);
   private previousInSession = new Int32Array(CAPACITY_INITIAL);
   nextInSession = new Int32Array(CAPACITY_INITIAL);
@@ -69,23 +51,19 @@ export class ResultTable extends Table {
   holderPrincipal = new Uint32Array(CAPACITY_INITIAL);
   blob = new Uint32Array(CAPACITY_INITIAL);
 
-  readonly retentions = new DeadlineWheel((slot) => this.ordinal[slot] as number);
   private readonly bySequence = new HashIndex();
-  private readonly byFree = new HashIndex();
-  /** The highest ordinal ever assigned. */
+  private readonly loaded = new StoredResult(this.store);
+  /** The highest ordinal ever assigned, here or to the result of a free-form id. */
   lastOrdinal = 0;
-  /** Free-form records. */
-  freeCount = 0;
   sessions!: SessionTable;
   jobs!: Jobs;
   usage!: Usage;
 
-  /** The seeds keep a client from choosing ids that collide in the index. */
+  /** The seed keeps a client from choosing sequences that collide in the index. */
   constructor(
     store: ByteStore,
     hash: RecordHash,
     private readonly seed0: number,
-    private readonly seed1: number,
   ) {
     super(store, hash);
   }
@@ -122,18 +100,6 @@ export class ResultTable extends Table {
     return slot;
   }
 
-  findFree(principal: number, bytes: Uint8Array, offset: number, length: number): number {
-    let slot = this.byFree.find(this.freeHash(principal, bytes, offset, length));
-    while (slot !== NONE) {
-      const isSame =
-        this.principal[slot] === principal &&
-        this.store.equals(this.free[slot] as number, bytes, offset, length);
-      if (isSame) return slot;
-      slot = this.byFree.findNext();
-    }
-    return NONE;
-  }
-
   createSequence(session: number, sequence: number, principal: number): number {
     const slot = this.createRow(principal);
     this.addToSession(slot, session, sequence, principal);
@@ -143,8 +109,7 @@ export class ResultTable extends Table {
   private addToSession(slot: number, session: number, sequence: number, principal: number): void {
     this.session[slot] = session;
     this.sequence[slot] = sequence;
-    this.free[slot] = 0;
-    this.usage.addResults(principal, false, 1);
+    this.usage.addSessionResults(principal, 1);
     const { sessions } = this;
     const first = sessions.firstResult[session] as number;
     this.nextInSession[slot] = first;
@@ -178,21 +143,6 @@ export class ResultTable extends Table {
     return hashPair(this.session[slot] as number, this.sequence[slot] as number, this.seed0);
   }
 
-  createFree(principal: number, bytes: Uint8Array, offset: number, length: number): number {
-    const slot = this.createRow(principal);
-    this.session[slot] = NONE;
-    this.sequence[slot] = 0;
-    this.free[slot] = this.store.store(bytes, offset, length);
-    this.byFree.insert(this.freeHash(principal, bytes, offset, length), slot);
-    this.freeCount += 1;
-    this.usage.addResults(principal, true, 1);
-    return slot;
-  }
-
-  private freeHash(principal: number, bytes: Uint8Array, offset: number, length: number): number {
-    return hashPair(hashBytes(bytes, offset, length, this.seed0, this.seed1), principal);
-  }
-
   /** A row without an answer yet: the caller writes one, or acknowledges it. */
   private createRow(principal: number): number {
     const slot = this.take();
@@ -203,46 +153,18 @@ export class ResultTable extends Table {
     this.digest0[slot] = 0;
     this.digest1[slot] = 0;
     this.anyParameters[slot] = 0;
-    this.notAfter[slot] = -1;
-    this.hashSlot[slot] = -1;
-    this.wait[slot] = NONE;
     this.previousInSession[slot] = NONE;
     this.nextInSession[slot] = NONE;
     this.blob[slot] = 0;
     return slot;
   }
 
-  /** Stores a result that is only a code: for a queued wait or a cancelled id. */
-  writeBare(slot: number, code: number, kind: number, entryTime: number): void {
-    this.digest.touch(slot);
-    this.code[slot] = code;
-    this.kind[slot] = kind;
-    this.cause[slot] = 0;
-    this.entryTime[slot] = entryTime;
-    this.words.fill(0, slot * 8, slot * 8 + 8);
-    this.token[slot] = 0;
-    this.revision[slot] = 0;
-    this.deadline[slot] = 0;
-    this.ttlMs[slot] = 0;
-    this.holderSince[slot] = 0;
-    this.holderPrincipal[slot] = 0;
-    this.releaseBlob(slot);
-  }
-
   remove(slot: number): void {
     const session = this.session[slot] as number;
-    const free = this.free[slot] as number;
-    if (free !== 0) {
-      this.byFree.remove(this.freeHashAt(slot), slot);
-      this.store.release(free);
-      this.freeCount -= 1;
-      this.retentions.remove(slot);
-    } else {
-      if (this.sessions.isIndexed[session] === 1) {
-        this.bySequence.remove(this.sequenceHash(slot), slot);
-      }
-      this.unlink(slot, session);
+    if (this.sessions.isIndexed[session] === 1) {
+      this.bySequence.remove(this.sequenceHash(slot), slot);
     }
+    this.unlink(slot, session);
     this.releaseBlob(slot);
     this.addUnits(slot, -1);
     this.give(slot);
@@ -268,23 +190,12 @@ export class ResultTable extends Table {
     else this.nextInSession[slot] = NONE;
     sessions.results[session] = (sessions.results[session] as number) - count;
     sessions.finals[session] = (sessions.finals[session] as number) - count;
-    if (count > 0) this.usage.addResults(owner, false, -count);
+    if (count > 0) this.usage.addSessionResults(owner, -count);
     return count;
-  }
-
-  private freeHashAt(slot: number): number {
-    const { store } = this;
-    const free = this.free[slot] as number;
-    const principal = this.principal[slot] as number;
-    return this.freeHash(principal, store.pageOf(free), store.offsetOf(free), store.lengthOf(free));
   }
 
   protected override relink(from: number, to: number): void {
     const session = this.session[to] as number;
-    if (session === NONE) {
-      this.byFree.move(this.freeHashAt(to), from, to);
-      return;
-    }
     this.bySequence.move(this.sequenceHash(to), from, to);
     const { firstResult, lastResult } = this.sessions;
     relinkSlot(firstResult, lastResult, session, this.previousInSession, this.nextInSession, to, 0);
@@ -326,13 +237,13 @@ export class ResultTable extends Table {
   }
 
   /** The record takes over the byte handle `blob`, which is not 0. */
-  setBlob(slot: number, blob: number): void {
+  private setBlob(slot: number, blob: number): void {
     this.blob[slot] = blob;
     this.addUnits(slot, this.store.lengthOf(blob) >> RESULT_UNIT_SHIFT);
   }
 
   private addUnits(slot: number, units: number): void {
-    this.usage.addResults(this.principal[slot] as number, this.session[slot] === NONE, units);
+    this.usage.addSessionResults(this.principal[slot] as number, units);
   }
 
   /** Stores `outcome` as this request's result. */
@@ -382,8 +293,7 @@ export class ResultTable extends Table {
     this.digest0[slot] = hash.h0;
     this.digest1[slot] = hash.h1;
     this.anyParameters[slot] = this.blob[slot] = 0;
-    this.notAfter[slot] = this.hashSlot[slot] = -1;
-    this.wait[slot] = this.previousInSession[slot] = NONE;
+    this.previousInSession[slot] = NONE;
     this.state[slot] = ResultState.Final;
     this.code[slot] = OutcomeCode.Ok;
     this.kind[slot] = CommandKind.Acquire;
@@ -403,66 +313,59 @@ export class ResultTable extends Table {
     this.addToSession(slot, session, command.sequence, command.principal);
   }
 
-  /** Fills `outcome` with the stored result; `replay` stays the caller's. */
-  read(slot: number, outcome: Outcome): void {
-    outcome.code = this.code[slot] as number;
-    outcome.kind = this.kind[slot] as number;
-    outcome.cause = this.cause[slot] as number;
-    outcome.entryTime = this.entryTime[slot] as number;
-    const at = slot * 8;
-    outcome.id0 = this.words[at] as number;
-    outcome.id1 = this.words[at + 1] as number;
-    outcome.id2 = this.words[at + 2] as number;
-    outcome.id3 = this.words[at + 3] as number;
-    outcome.secret0 = this.words[at + 4] as number;
-    outcome.secret1 = this.words[at + 5] as number;
-    outcome.secret2 = this.words[at + 6] as number;
-    outcome.secret3 = this.words[at + 7] as number;
-    outcome.token = this.token[slot] as number;
-    outcome.revision = this.revision[slot] as number;
-    outcome.deadline = this.deadline[slot] as number;
-    outcome.ttlMs = this.ttlMs[slot] as number;
-    outcome.holderSince = this.holderSince[slot] as number;
-    outcome.holderPrincipal = this.holderPrincipal[slot] as number;
-    const blob = this.blob[slot] as number;
-    if (blob !== 0) outcome.blob = this.store.copyOf(blob);
+  /** Adds a record of a snapshot to a session, and takes over its blob. */
+  restore(session: number, { numbers, words, state }: StoredResult): number {
+    const { lastOrdinal, sessions } = this;
+    const slot = this.createSequence(session, numbers[Field.Sequence]!, numbers[Field.Principal]!);
+    this.lastOrdinal = lastOrdinal;
+    this.ordinal[slot] = numbers[Field.Ordinal]!;
+    this.state[slot] = state;
+    if (state === ResultState.Final) sessions.finals[session] = sessions.finals[session]! + 1;
+    this.digest0[slot] = words[Word.Parameters]!;
+    this.digest1[slot] = words[Word.Parameters + 1]!;
+    this.anyParameters[slot] = numbers[Field.AnyParameters]!;
+    this.code[slot] = numbers[Field.Code]!;
+    this.kind[slot] = numbers[Field.Kind]!;
+    this.cause[slot] = numbers[Field.Cause]!;
+    this.entryTime[slot] = numbers[Field.EntryTime]!;
+    for (let at = 0; at < 8; at += 1) this.words[slot * 8 + at] = words[at]!;
+    this.token[slot] = numbers[Field.Token]!;
+    this.revision[slot] = numbers[Field.Revision]!;
+    this.deadline[slot] = numbers[Field.Deadline]!;
+    this.ttlMs[slot] = numbers[Field.TtlMs]!;
+    this.holderSince[slot] = numbers[Field.HolderSince]!;
+    this.holderPrincipal[slot] = numbers[Field.HolderPrincipal]!;
+    if (numbers[Field.Blob] !== 0) this.setBlob(slot, numbers[Field.Blob]!);
+    return slot;
   }
 
-  /** Cluster time in ms at which the record is forgotten, -1 while it has no such time. */
-  retentionOf(slot: number): number {
-    return this.retentions.has(slot) ? this.retentions.deadlineOf(slot) : -1;
+  load(slot: number): StoredResult {
+    const { numbers, words } = this.loaded;
+    numbers[Field.State] = this.state[slot]!;
+    numbers[Field.Principal] = this.principal[slot]!;
+    numbers[Field.Session] = this.sessions.number[this.session[slot]!]!;
+    numbers[Field.Sequence] = this.sequence[slot]!;
+    numbers[Field.Ordinal] = this.ordinal[slot]!;
+    numbers[Field.NotAfter] = numbers[Field.HashSlot] = numbers[Field.Retention] = -1;
+    words[Word.Parameters] = this.digest0[slot]!;
+    words[Word.Parameters + 1] = this.digest1[slot]!;
+    numbers[Field.AnyParameters] = this.anyParameters[slot]!;
+    numbers[Field.Code] = this.code[slot]!;
+    numbers[Field.Kind] = this.kind[slot]!;
+    numbers[Field.Cause] = this.cause[slot]!;
+    numbers[Field.EntryTime] = this.entryTime[slot]!;
+    for (let at = 0; at < 8; at += 1) words[at] = this.words[slot * 8 + at]!;
+    numbers[Field.Token] = this.token[slot]!;
+    numbers[Field.Revision] = this.revision[slot]!;
+    numbers[Field.Deadline] = this.deadline[slot]!;
+    numbers[Field.TtlMs] = this.ttlMs[slot]!;
+    numbers[Field.HolderSince] = this.holderSince[slot]!;
+    numbers[Field.HolderPrincipal] = this.holderPrincipal[slot]!;
+    numbers[Field.Blob] = this.blob[slot]!;
+    return this.loaded;
   }
 
   override hashRecord(slot: number, hash: RecordHash): void {
-    hash.begin(TAG_RESULT);
-    hash.word(this.state[slot] as number);
-    hash.wordAt(this.principal, slot);
-    this.sessions.hashIdentity(this.session[slot] as number, hash);
-    hash.numberAt(this.sequence, slot);
-    this.hashBytes(this.free[slot] as number, hash);
-    hash.word(this.digest0[slot] as number);
-    hash.word(this.digest1[slot] as number);
-    hash.word(this.anyParameters[slot] as number);
-    hash.numberAt(this.notAfter, slot);
-    if (this.hashSlot[slot] !== -1) hash.word(this.hashSlot[slot] as number);
-    if (this.state[slot] !== ResultState.Acknowledged) this.hashAnswer(slot, hash);
-    if (!this.isHashedWhole) return;
-    hash.numberAt(this.ordinal, slot);
-    hash.number(this.retentionOf(slot));
-  }
-
-  private hashAnswer(slot: number, hash: RecordHash): void {
-    hash.word(this.code[slot] as number);
-    hash.word(this.kind[slot] as number);
-    hash.word(this.cause[slot] as number);
-    hash.numberAt(this.entryTime, slot);
-    for (let i = 0; i < 8; i += 1) hash.word(this.words[slot * 8 + i] as number);
-    hash.numberAt(this.token, slot);
-    hash.numberAt(this.revision, slot);
-    hash.numberAt(this.deadline, slot);
-    hash.numberAt(this.ttlMs, slot);
-    hash.numberAt(this.holderSince, slot);
-    hash.wordAt(this.holderPrincipal, slot);
-    this.hashBytes(this.blob[slot] as number, hash);
+    this.load(slot).hashInto(hash, this.isHashedWhole);
   }
 }

@@ -4,6 +4,7 @@
  */
 import { linkAt } from '../../../collections/slot-list.js';
 import type { MachineState } from '../machine-state.js';
+import { Field, type ResultSource, ResultState } from './stored-result.js';
 import { NONE, type Table } from './table.js';
 
 /** A record to which more rows of one list refer stays, because a move is a single step. */
@@ -77,22 +78,32 @@ function ownerMove({ owners, leases, waits }: MachineState): RowMove {
   };
 }
 
+function resultMove({ waits }: MachineState, table: Table & ResultSource): RowMove {
+  const move = table.mover();
+  return (from) => {
+    const to = move(from);
+    const { state, isFree, numbers } = table.load(to);
+    if (state !== ResultState.Pending) return 1;
+    (isFree ? waits.freeResult : waits.result)[waits.findPlace(numbers[Field.Revision]!)] = to;
+    return 1;
+  };
+}
+
 /** The move for one of the state's tables. */
 export function rowMoveOf(
   state: MachineState,
   table: Table,
   onSessionMoved: (from: number, to: number) => void,
 ): RowMove {
-  const { locks, sessions, owners, waits, results } = state;
+  const { locks, sessions, owners, results, freeResults } = state;
   if (table === locks) return lockMove(state);
   if (table === sessions) return sessionMove(state, onSessionMoved);
   if (table === owners) return ownerMove(state);
+  if (table === results) return resultMove(state, results);
+  if (table === freeResults) return resultMove(state, freeResults);
   const move = table.mover();
   return (from) => {
-    const to = move(from);
-    if (table === waits && !waits.isSetEntry(to)) results.wait[waits.result[to] as number] = to;
-    if (table === results && results.wait[to] !== NONE)
-      waits.result[results.wait[to] as number] = to;
+    move(from);
     return 1;
   };
 }

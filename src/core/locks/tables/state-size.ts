@@ -12,6 +12,15 @@ import { type PrincipalCounts, ROW_BYTES } from './usage.js';
 /** A lease or a wait needs these rows for each of its names. */
 export const NAME_ROW_BYTES = ROW_BYTES.claim + ROW_BYTES.lock;
 
+/** Only from this level on do all members pack their results. */
+const FEATURE_LEVEL_PACKED_RESULTS = 13;
+const UNPACKED_BYTES = 128;
+
+/** How much more memory the result of a free-form id may take on another member than here. */
+export function unpackedBytes({ featureLevel }: Pick<MachineState, 'featureLevel'>): number {
+  return featureLevel < FEATURE_LEVEL_PACKED_RESULTS ? UNPACKED_BYTES : 0;
+}
+
 /** Counts a new lease or wait for its principal, whose counts it returns. */
 export function chargeClaim(state: MachineState, claims: ClaimTable, row: number): PrincipalCounts {
   const { store, locks } = state;
@@ -49,7 +58,7 @@ export function metadataGrowth({ leases, store, access }: MachineState, renewal:
  * Returns the bytes of all tables, including idle locks and ended sessions, which have no owner.
  */
 export function stateBytes(state: MachineState): number {
-  const { store, locks, leases, waits, sessions, results, owners } = state;
+  const { store, locks, leases, waits, sessions, results, freeResults, owners } = state;
   // The gaps in pages count only until they are packed. Copies of the state have no such gaps.
   const heldBytes = store.isNearlyFull ? 2 * STORE_BYTES_MAX : store.bytesHeld - SPARE_BYTES;
   const strings = Math.max(store.bytesUsed, heldBytes / 2);
@@ -59,6 +68,7 @@ export function stateBytes(state: MachineState): number {
     (leases.count + waits.count) * ROW_BYTES.claim +
     sessions.count * ROW_BYTES.session +
     results.count * ROW_BYTES.result +
+    freeResults.count * (ROW_BYTES.freeResult + unpackedBytes(state)) +
     owners.count * ROW_BYTES.owner
   );
 }

@@ -7,7 +7,14 @@ export const RESULT_UNIT_SHIFT = 8;
  * The memory of one row of each table, with its indexes and without its strings. These are
  * estimates for admission, and decide no outcome.
  */
-export const ROW_BYTES = { lock: 100, claim: 160, session: 220, result: 200, owner: 60 } as const;
+export const ROW_BYTES = {
+  lock: 100,
+  claim: 160,
+  session: 220,
+  result: 200,
+  freeResult: 48,
+  owner: 60,
+} as const;
 
 export class PrincipalCounts {
   /** The memory of its leases and waits, with their locks, names and metadata. */
@@ -18,12 +25,15 @@ export class PrincipalCounts {
   /** Stored results, in the units above: of free-form ids, and of sessions' sequences. */
   freeResults = 0;
   sessionResults = 0;
+  /** The memory of the results of free-form ids. */
+  freeResultBytes = 0;
 }
 
 export class Usage {
   /** The stored results of all principals. */
   freeResults = 0;
   sessionResults = 0;
+  freeResultBytes = 0;
   private readonly principals = new Map<number, PrincipalCounts>();
   /** Caches the last principal, since consecutive requests usually share one. */
   private lastPrincipal = -1;
@@ -52,15 +62,17 @@ export class Usage {
     }
   }
 
-  /** `units` is negative for results that are removed. */
-  addResults(principal: number, isFree: boolean, units: number): void {
+  /** The amounts are negative for results that are removed. */
+  addFreeResults(principal: number, units: number, bytes: number): void {
     const counts = this.of(principal);
-    if (isFree) {
-      counts.freeResults += units;
-      this.freeResults += units;
-    } else {
-      counts.sessionResults += units;
-      this.sessionResults += units;
-    }
+    counts.freeResults += units;
+    counts.freeResultBytes += bytes;
+    this.freeResults += units;
+    this.freeResultBytes += bytes;
+  }
+
+  addSessionResults(principal: number, units: number): void {
+    this.of(principal).sessionResults += units;
+    this.sessionResults += units;
   }
 }

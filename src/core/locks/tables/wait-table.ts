@@ -14,7 +14,9 @@ const TAG_WAIT = 4;
 export class WaitTable extends ClaimTable {
   /** The revision of the queued event: the wait's number, and its order everywhere. */
   place = new Float64Array(CAPACITY_INITIAL);
+  /** The slot of its pending result, in the table of its kind of request id. The other is NONE. */
   result = new Int32Array(CAPACITY_INITIAL);
+  freeResult = new Int32Array(CAPACITY_INITIAL);
   queuedAt = new Float64Array(CAPACITY_INITIAL);
   /** queuedAt + wait_ms. */
   until = new Float64Array(CAPACITY_INITIAL);
@@ -43,6 +45,7 @@ export class WaitTable extends ClaimTable {
   create(place: number): number {
     const slot = this.take();
     this.place[slot] = place;
+    this.result[slot] = this.freeResult[slot] = NONE;
     this.previousInSession[slot] = NONE;
     this.nextInSession[slot] = NONE;
     this.byPlace.insert(place | 0, slot);

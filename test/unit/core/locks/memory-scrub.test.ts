@@ -7,8 +7,8 @@ import { machineWith } from '../../storage/snapshots/snapshot-maker.js';
 
 const LEASES = 100;
 const SLOTS = 8;
-/** Locks, leases and results; one step each for sessions and waits, of which there are none. */
-const ROUND_STEPS = 3 * Math.ceil(LEASES / SLOTS) + 2;
+/** Locks, leases and results; one step for each of the four empty tables. */
+const ROUND_STEPS = 3 * Math.ceil(LEASES / SLOTS) + 4;
 
 function stateOf(machine: LockMachine): MachineState {
   return (machine as unknown as { state: MachineState }).state;
@@ -21,8 +21,8 @@ function round(machine: LockMachine): number[] {
 
 t.test('a bit flip in an unchanged record is found once, and alters the digest', async (t) => {
   const machine = machineWith(LEASES);
-  const { locks, leases, results } = stateOf(machine);
-  for (const column of [locks.lastRevision, leases.token, results.principal]) {
+  const { locks, leases } = stateOf(machine);
+  for (const column of [locks.lastRevision, leases.token]) {
     for (const slot of [0, SLOTS, LEASES - 1]) {
       const before = machine.digest();
       column[slot]! ^= 64;
@@ -31,6 +31,20 @@ t.test('a bit flip in an unchanged record is found once, and alters the digest',
       t.not(machine.digest(), before);
       t.strictSame(round(machine), []);
     }
+  }
+});
+
+t.test('so is one in any field of a packed result', async (t) => {
+  const machine = machineWith(LEASES);
+  const { store, freeResults } = stateOf(machine);
+  const handle = Reflect.get(freeResults, 'packed')[SLOTS];
+  const [page, offset] = [store.pageOf(handle), store.offsetOf(handle)];
+  // The last bytes are those of the lease's id and of the grant's numbers.
+  for (let back = 1; back <= 20; back += 1) {
+    const before = machine.digest();
+    page[offset + store.lengthOf(handle) - back]! ^= 2;
+    t.strictSame(round(machine), [1]);
+    t.not(machine.digest(), before);
   }
 });
 

@@ -110,10 +110,22 @@ t.test('a slowed caller can still retry, cancel and release', async (t) => {
   t.equal(outcomeOf(busy.call(node.acquire('held'))), 'LIMIT request');
 });
 
+t.test('results of cancels never fill the memory, and a release still passes', async (t) => {
+  const node = new LoneLeader({}, Number.POSITIVE_INFINITY, null, 1, MIB / 4);
+  const [lease] = node.root.call(node.acquire('held')).fields;
+  let count = 0;
+  const cancel = () => operationOf(Commands.Cancel, { target: `${count++}`.padEnd(64, '.') });
+  const replies = times(40, () => node.root.burst(times(100, cancel))).flat();
+  t.equal(outcomeOf(replies.at(-1)!), 'LIMIT request');
+  t.match(replies.at(-1)?.message, /raise memory-max/);
+  t.ok(node.replica.summary().counters['state_bytes']! < MIB / 4);
+  t.equal(outcomeOf(node.root.call(operationOf(Commands.Release, { lease } as never))), 'OK');
+});
+
 t.test('on a small node, results leave memory for sessions and their leases', async (t) => {
   const node = new LoneLeader({}, Number.POSITIVE_INFINITY, null, 1, MIB / 4);
   const busy = node.connect();
-  const replies = times(4, () => busy.burst(times(500, () => node.acquire('busy')))).flat();
+  const replies = times(30, () => busy.burst(times(100, () => node.acquire('busy')))).flat();
   t.strictSame(Object.keys(tally(replies)), ['OK', 'LOCK_BUSY', 'LIMIT request']);
   t.match(replies.at(-1)?.message, /raise memory-max/);
   const other = node.connect();
