@@ -6,6 +6,10 @@ decide goes on alone, by the rules of `Transport.call`.
 Callers only append to a queue and open a gate, so a signal handler may interrupt them anywhere.
 One thread for each shard takes the items, and workers send them. So a task needs no thread, and a
 blocked event loop holds up no other caller.
+
+A small batch costs the cluster a whole commit. So a batch begins when as many calls are queued as
+are away: in flight, or answered and yet to run. Busy callers then form two halves, and the cluster
+serves one while this process runs the other.
 """
 
 import copy
@@ -35,11 +39,8 @@ CROWD = 4
 ITEMS_MAX = 256
 ITEM_BYTES_MAX = 12 << 10
 BATCHES_MAX = 4
-IN_FLIGHT_PER_QUEUED = 4
-"""A further batch begins when one call is queued for this many in flight. A small batch costs the
-cluster a whole commit, so a few calls do better to go with the next large one."""
 NEAR_S = 0.02
-"""No call waits for that batch for longer than this."""
+"""No call waits for others to join its batch for longer than this."""
 START_S = 0.1
 """A thread that has not begun after this time is started again."""
 
@@ -53,6 +54,9 @@ class _Batch:
     items: list[Item] = field(default_factory=list)
     size: int = 0
     secret: str = ""
+    ended_at: float = math.inf
+    away: set[Item] = field(default_factory=set)
+    """The items whose callers have not gone on."""
 
     def encode(self) -> bytes:
         """This runs just before the write. A credential may have blocked for any time by then."""
@@ -80,6 +84,10 @@ class Batches:
         }
         self._turns = deque(each for each in self._queues.values() if each is not self._urgent)
         self._in_flight: set[_Batch] = set()
+        self._recent: tuple[_Batch, ...] = ()
+        """These may have callers that are away. Only the thread that takes items changes this."""
+        self._is_idle = True
+        """False while that thread will look at the queues again within `NEAR_S` by itself."""
         self._gate, self._taking = Gate(), threading.Lock()
         self._started_at = -math.inf
         self.crowded_until = 0.0
@@ -87,7 +95,20 @@ class Batches:
 
     def add(self, item: Item) -> bool:
         self._queues[item.request.lane].append(item)
-        return self.wake()
+        return self.wake() if self._is_idle or self._is_worth_a_batch() else True
+
+    def on_resumed(self, item: Item) -> None:
+        """Its caller goes on, so the queued calls need not wait for that caller's next one."""
+        for batch in self._recent:
+            batch.away.discard(item)
+        if self._is_worth_a_batch():
+            self._gate.open()
+
+    def _is_worth_a_batch(self) -> bool:
+        queued, away = self._queued(), 0
+        for batch in self._recent:
+            away += len(batch.away)
+        return queued > 0 and queued >= min(away, ITEMS_MAX)
 
     def wake(self) -> bool:
         """Make sure that the queued items are taken. Return False if no thread can be started."""
@@ -112,15 +133,16 @@ class Batches:
             try:
                 self._take_until_idle()
             finally:
-                self._started_at = -math.inf
+                self._is_idle, self._recent, self._started_at = True, (), -math.inf
                 self._taking.release()
 
     def _take_until_idle(self) -> None:
         used_at, due_at, releases_only = _clock.now(), math.inf, False
         while not self._scope.is_cancelled and (now := _clock.now()) < used_at + IDLE_S:
+            self._is_idle = True  # This comes before the look, so that no item is missed.
+            self._recent = tuple(e for e in self._recent if e.away and now < e.ended_at + NEAR_S)
             queued, batches = self._queued(), list(self._in_flight)
-            in_flight = sum(len(each.items) for each in batches)
-            if queued + in_flight >= CROWD:
+            if queued + sum(len(each.items) for each in batches) >= CROWD:
                 self.crowded_until = now + NEAR_S
             if not queued:
                 due_at = math.inf
@@ -130,7 +152,8 @@ class Batches:
             used_at, due_at = now, min(due_at, now + NEAR_S)
             if len(batches) >= BATCHES_MAX:
                 self._gate.wait(IDLE_S / 2)
-            elif queued * IN_FLIGHT_PER_QUEUED < in_flight and now < due_at:
+            elif now < due_at and not self._is_worth_a_batch():
+                self._is_idle = False
                 self._gate.wait(due_at - now)
             else:
                 # Every other batch is open to acquires, so that releases cannot starve them.
@@ -165,6 +188,7 @@ class Batches:
                 item.end("alone", False)
                 continue
             batch.items.append(item)
+            batch.away.add(item)
             batch.size += len(item.text)
             if batch.size >= room:
                 break
@@ -174,6 +198,7 @@ class Batches:
         if not batch.items:
             return
         self._in_flight.add(batch)
+        self._recent += (batch,)
         job = Job(partial(self._deliver, batch))
         try:
             self._workers.submit(job)
@@ -194,6 +219,7 @@ class Batches:
                 self._share_fault(batch, request, fault)
         finally:
             self._in_flight.discard(batch)
+            batch.ended_at = _clock.now()
             # After a fork, these callers are not this process's to wake.
             for item in [] if self._scope.is_cancelled else batch.items:
                 if not item.outcome:
