@@ -187,8 +187,8 @@ export class MachineReader {
   /** A copy of the free-form request id of a wait that has just ended; null for a sequence. */
   requestIdOf({ freeResult }: Completion): Uint8Array | null {
     if (freeResult === NONE) return null;
-    const { idSource, idOffset, idBytes } = this.state.freeResults.load(freeResult);
-    return idSource.slice(idOffset, idOffset + idBytes);
+    const { id, idBytes } = this.state.freeResults.load(freeResult);
+    return id.slice(0, idBytes);
   }
 
   /** The lock's holder and first `queueMax` waiters, or null when it has no record. */

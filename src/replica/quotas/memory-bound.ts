@@ -3,9 +3,10 @@
  * nodes have the same state, so they would all be killed together.
  *
  * It also refuses a renewal that lengthens metadata, a take-over well beyond the bound, and more
- * stored results of a tenant whose results crowd out the others. Nothing else is refused, so
- * callers can keep their leases, and they and operators can always make room.
+ * stored results where those crowd out the rest. Nothing else is refused, so callers can keep their
+ * leases, and they and operators can always make room.
  */
+import { reservesOf } from '../../core/locks/dedup/reserve.js';
 import { NAME_ROW_BYTES, unpackedBytes } from '../../core/locks/tables/state-size.js';
 import { type PrincipalCounts, ROW_BYTES } from '../../core/locks/tables/usage.js';
 import { METADATA_BYTES_MAX, REQUEST_ID_BYTES_MAX } from '../../limits.js';
@@ -33,6 +34,10 @@ const TAKE_OVER_MARGIN = 1.125;
 /** A tenant's results may always take this part of the bound, and seven eighths of what is free. */
 const RESULTS_SHARE_LEAST = 1 / 64;
 const RESULTS_SHARE_OF_FREE = 7;
+/** The results of free-form ids may always take this part of the bound. */
+export const FREE_RESULTS_SHARE_LEAST = 1 / 4;
+/** Beyond it, they leave the last sixteenth to leases and sessions. */
+const FREE_RESULTS_STOP = 15 / 16;
 /** Short metadata takes up to this much with its header and rounding. */
 const SHORT_METADATA_SLOT_BYTES = 80;
 
@@ -87,10 +92,33 @@ export function overMemory(state: QuotaContext, accounts: readonly Account[]): E
 }
 
 /**
- * Cancels, releases and take-overs pass the bound, but store results. This returns the tenant whose
- * results would leave the others no room. All tallies must be settled first.
+ * Returns the limit at which the command's result would leave the rest of the state no room. All
+ * tallies must be settled first. Cancels, releases and take-overs pass the bound, but store results,
+ * so the shares of their `accounts` are checked here.
  */
-export function overResultBytes(state: QuotaContext, accounts: readonly Account[]): Excess | null {
+export function overResultBytes(
+  state: QuotaContext,
+  accounts: readonly Account[],
+  isFree: boolean,
+): Excess | null {
+  const excess = overTenantResults(state, accounts) ?? (isFree ? overFreeResults(state) : null);
+  return excess === null || tryEnding(state) ? null : excess;
+}
+
+function overFreeResults(state: QuotaContext): Excess | null {
+  const { machine, command, options, accounts } = state;
+  const { stateBytesMax = Number.POSITIVE_INFINITY } = options;
+  const coming = accounts.inFlight.count(Tally.FreeResults) * RESULT_UNIT_BYTES;
+  const own = freeResultBytes(state, machine.usage) + coming;
+  if (own < FREE_RESULTS_SHARE_LEAST * stateBytesMax) return null;
+  if (countedBytes(state) + coming < FREE_RESULTS_STOP * stateBytesMax) return null;
+  // Operators pass, and the bound itself refuses new sessions and take-overs.
+  if (reservesOf(command.kind) > 1 || command.kind === CommandKind.SessionTakeOver) return null;
+  const limit = machine.usage.freeResults;
+  return { field: 'request', key: '', limit, advice: 'they fill the memory, so raise memory-max' };
+}
+
+function overTenantResults(state: QuotaContext, accounts: readonly Account[]): Excess | null {
   const limit = state.options.stateBytesMax;
   for (let at = 0; limit !== undefined && at < accounts.length; at += 1) {
     const account = accounts[at] as Account;
@@ -104,7 +132,7 @@ export function overResultBytes(state: QuotaContext, accounts: readonly Account[
     const promised = coming * RESULT_UNIT_BYTES + used.leases * SHORT_METADATA_SLOT_BYTES;
     const free = limit - countedBytes(state) - promised;
     if (own < RESULTS_SHARE_OF_FREE * free) continue;
-    return tryEnding(state) ? null : { field: 'results', key: account.key, isShare: true };
+    return { field: 'results', key: account.key, isShare: true };
   }
   return null;
 }

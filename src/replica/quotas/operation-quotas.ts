@@ -37,7 +37,7 @@ import { bytesAddedBy, overMemory, overResultBytes } from './memory-bound.js';
 import { chargeRequest, replyLimit } from './node-quotas.js';
 import { mayBeCostly, overWork, tallyWork } from './operation-work.js';
 import { isOperating } from './operator-reserve.js';
-import { freeResultsCeiling, overResultPace, resultsAdvice } from './result-throttle.js';
+import { overResultPace, resultsAdvice } from './result-throttle.js';
 import { isBeyondShare } from './share.js';
 
 const ACQUIRES = 1 << Tally.Acquires;
@@ -109,7 +109,9 @@ function firstExcess(
   let excess = findExcess(state, bounding, tallies, waiters);
   if (bytes > 0) excess ??= overMemory(state, accounts);
   const isPassing = bytes === 0 || command.kind === CommandKind.SessionTakeOver;
-  if (isPassing && (tallies & RESULTS) !== 0) excess ??= overResultBytes(state, bounding);
+  if ((tallies & RESULTS) !== 0) {
+    excess ??= overResultBytes(state, isPassing ? bounding : [], (tallies & FREE_RESULTS) !== 0);
+  }
   if ((tallies & (DISABLES | ENABLES)) !== 0) excess ??= overDisabledShare(state, connection);
   if ((tallies & FREE_RESULTS) !== 0) excess ??= overResultPace(state, connection);
   if (excess !== null && isRedirected(state)) {
@@ -131,7 +133,7 @@ function otherExcess(
 ): Excess | null {
   const excess = firstExcess(state, connection, row, tallies & ~RESULTS, waiters, bytes);
   if (excess !== null || growthOf(state).dropsRecord) return excess;
-  return overResultBytes(state, boundingOf(connection, row));
+  return overResultBytes(state, boundingOf(connection, row), false);
 }
 
 function boundingOf({ accounts, identity }: Connection, row: CommandRow): readonly Account[] {
@@ -291,7 +293,7 @@ function overShare(state: QuotaContext, account: Account, tallies: number): Exce
 function overClusterBound(state: QuotaContext, tallies: number): Excess | null {
   const { machine, command } = state;
   if ((tallies & FREE_RESULTS) !== 0) {
-    const limit = freeResultsCeiling(state);
+    const limit = machine.settings.freeResultsMax;
     if (freeResults(state) >= freeResultsBound(limit, machine.featureLevel, command.kind)) {
       return { field: 'request', key: '', limit, advice: resultsAdvice(state, limit) };
     }

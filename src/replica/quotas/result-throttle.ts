@@ -10,16 +10,20 @@ import type { Account } from '../connections/account.js';
 import type { Connection } from '../connections/connection.js';
 import { Tally } from '../connections/in-flight.js';
 import type { Excess, QuotaContext } from './context.js';
-import { countedBytes, type FreeResultUse, freeResultBytes } from './memory-bound.js';
+import {
+  countedBytes,
+  FREE_RESULTS_SHARE_LEAST,
+  type FreeResultUse,
+  freeResultBytes,
+} from './memory-bound.js';
 import { type CallerKey, ResultPace } from './result-pace.js';
 import { roomInShare } from './share.js';
 
 const RETRY_PACED_MS = 250;
 /** The size of a result is estimated from those that are stored, and from this plain grant. */
 const USUAL_RESULT: FreeResultUse = { freeResults: 1, freeResultBytes: 112 };
-/** Results leave an eighth of the memory bound to leases and sessions, but may take a quarter. */
+/** Busy callers' results leave an eighth of the memory bound to leases and sessions. */
 const MEMORY_SHARE_MOST = 7 / 8;
-const MEMORY_SHARE_LEAST = 1 / 4;
 
 type MemoryContext = Pick<QuotaContext, 'machine' | 'options'>;
 
@@ -29,18 +33,8 @@ export function freeResultsRoom(state: MemoryContext): number {
   const size = bytesPerResult(state, usage);
   const fitting =
     usage.freeResults + resultsIn(state, MEMORY_SHARE_MOST, countedBytes(state), size);
-  const least = resultsIn(state, MEMORY_SHARE_LEAST, 0, size);
+  const least = resultsIn(state, FREE_RESULTS_SHARE_LEAST, 0, size);
   return Math.min(settings.freeResultsMax, Math.max(least, fitting));
-}
-
-/**
- * The bound for all callers, quiet ones too, before its reserves. It keeps results alone from
- * filling the memory, and does not fall when the rest of the state grows.
- */
-export function freeResultsCeiling(state: MemoryContext): number {
-  const { usage, settings } = state.machine;
-  const fitting = resultsIn(state, MEMORY_SHARE_MOST, 0, bytesPerResult(state, usage));
-  return Math.min(settings.freeResultsMax, fitting);
 }
 
 function bytesPerResult(state: MemoryContext, used: FreeResultUse): number {
@@ -60,7 +54,7 @@ function tenantRoom(state: QuotaContext, tenant: Account, own: number, total: nu
   const size = bytesPerResult(state, tenant.counts(machine.usage, appliedIndex));
   const bySetting = own + roomInShare(own, machine.settings.freeResultsMax - total);
   const fitting = own + roomInShare(own, resultsIn(state, 1, countedBytes(state), size));
-  const least = resultsIn(state, MEMORY_SHARE_LEAST, 0, size);
+  const least = resultsIn(state, FREE_RESULTS_SHARE_LEAST, 0, size);
   return Math.max(1, Math.min(bySetting, Math.max(least, MEMORY_SHARE_MOST * fitting)));
 }
 

@@ -40,7 +40,7 @@ export function writeResult(
   out.u32(numbers[Field.Principal]!);
   out.u32(sessionRow);
   out.number(numbers[Field.Sequence]!);
-  if (record.isFree) out.string(record.idSource, record.idOffset, record.idBytes);
+  if (record.isFree) out.string(record.id, 0, record.idBytes);
   else out.absent();
   out.number(numbers[Field.Ordinal]!);
   out.u32(words[Word.Parameters]!);

@@ -106,7 +106,7 @@ export class FreeResultTable extends Table implements ResultSource {
     const isPending = record.state === ResultState.Pending;
     assert(isPending === (numbers[Field.Retention] === -1), 'I6: a final result has a retention');
     const principal = numbers[Field.Principal]!;
-    packer.packKey(principal, record.idSource, record.idOffset, record.idBytes);
+    packer.packKey(principal, record.id, 0, record.idBytes);
     const keyBytes = packer.length;
     packer.packFields(record);
     const handle = this.store.store(packer.bytes, 0, packer.length);

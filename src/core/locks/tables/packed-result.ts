@@ -136,7 +136,6 @@ export class ResultPacker {
 export class ResultUnpacker {
   private source: Uint8Array = new Uint8Array(0);
   private at = 0;
-  private readonly id = new Uint8Array(REQUEST_ID_BYTES_MAX);
 
   /** The length of the key of the string that begins at `offset`. */
   keyBytes(source: Uint8Array, offset: number): number {
@@ -161,9 +160,7 @@ export class ResultUnpacker {
     numbers[Field.Principal] = this.number();
     numbers[Field.Session] = -1;
     numbers[Field.Sequence] = 0;
-    record.idSource = this.id;
-    record.idOffset = 0;
-    record.idBytes = this.unpackId(this.number());
+    record.idBytes = this.unpackId(this.number(), record.id);
     numbers[Field.Ordinal] = this.number();
     const mask = this.number();
     this.words(words, Word.Parameters, 2, true);
@@ -175,8 +172,8 @@ export class ResultUnpacker {
   }
 
   /** Returns the length of the id. */
-  private unpackId(form: number): number {
-    const { source, id } = this;
+  private unpackId(form: number, id: Uint8Array): number {
+    const { source } = this;
     if (form >= ID_FORMS.length) {
       const length = form - ID_FORMS.length;
       assert(length <= REQUEST_ID_BYTES_MAX, 'unpack an intact result');

@@ -14,7 +14,7 @@ export const NAME_ROW_BYTES = ROW_BYTES.claim + ROW_BYTES.lock;
 
 /** Only from this level on do all members pack their results. */
 const FEATURE_LEVEL_PACKED_RESULTS = 13;
-const UNPACKED_BYTES = 128;
+const UNPACKED_BYTES = 152;
 
 /** How much more memory the result of a free-form id may take on another member than here. */
 export function unpackedBytes({ featureLevel }: Pick<MachineState, 'featureLevel'>): number {

@@ -2,8 +2,10 @@
  * One stored result, as both tables of results hand it out. A request id has one record: pending
  * while its wait is queued, then its stable result (I6).
  */
+import { assert } from '../../../collections/assert.js';
 import type { ByteStore } from '../../../collections/byte-store.js';
 import type { RecordHash } from '../../../collections/digest.js';
+import { REQUEST_ID_BYTES_MAX } from '../../../limits.js';
 import type { Outcome } from '../outcome.js';
 
 const TAG_RESULT = 5;
@@ -56,9 +58,8 @@ export class StoredResult {
   /** Whole numbers from -1 on. They are in an array so that V8 need not box them. */
   readonly numbers = new Float64Array(FIELDS);
   readonly words = new Int32Array(WORDS);
-  /** The free-form id is this range of `idSource`. */
-  idSource: Uint8Array = new Uint8Array(0);
-  idOffset = 0;
+  /** The free-form id is the first `idBytes` of these. */
+  readonly id = new Uint8Array(REQUEST_ID_BYTES_MAX);
   idBytes = 0;
 
   constructor(private readonly store: ByteStore) {}
@@ -72,15 +73,15 @@ export class StoredResult {
   }
 
   /** Makes this a pending record of a free-form id, without parameters, an ordinal or an answer. */
-  begin(principal: number, idSource: Uint8Array, idOffset: number, idBytes: number): this {
+  begin(principal: number, source: Uint8Array, offset: number, idBytes: number): this {
     const { numbers } = this;
     numbers.fill(0);
     this.words.fill(0);
     numbers[Field.Principal] = principal;
     numbers[Field.NotAfter] = numbers[Field.HashSlot] = -1;
     numbers[Field.Retention] = numbers[Field.Session] = -1;
-    this.idSource = idSource;
-    this.idOffset = idOffset;
+    assert(idBytes <= REQUEST_ID_BYTES_MAX, 'store the result of a valid id');
+    for (let at = 0; at < idBytes; at += 1) this.id[at] = source[offset + at]!;
     this.idBytes = idBytes;
     return this;
   }
@@ -153,7 +154,7 @@ export class StoredResult {
     hash.word(numbers[Field.Principal]! | 0);
     hash.numberAt(numbers, Field.Session);
     hash.numberAt(numbers, Field.Sequence);
-    if (this.isFree) hash.bytes(this.idSource, this.idOffset, this.idBytes);
+    if (this.isFree) hash.bytes(this.id, 0, this.idBytes);
     else hash.number(-1);
     hash.words(words[Word.Parameters]!, words[Word.Parameters + 1]!);
     hash.word(numbers[Field.AnyParameters]! | 0);

@@ -48,7 +48,7 @@ t.test('any record comes back whole', async (t) => {
     draft.words.set(words);
     freeResults.create(draft);
     const got = freeResults.load(freeResults.find(principal, id, 0, id.length));
-    const gotId = got.idSource.subarray(got.idOffset, got.idOffset + got.idBytes);
+    const gotId = got.id.subarray(0, got.idBytes);
     return id.equals(gotId) && `${got.numbers} ${got.words}` === `${draft.numbers} ${draft.words}`;
   });
   t.doesNotThrow(() => fc.assert(comesBack, { numRuns: 500, seed: 1 }));
@@ -93,5 +93,5 @@ t.test('the default number of grants fits into the memory of the deployment file
 });
 
 t.test('a result counts as unpacked while an older member may have it', async (t) => {
-  t.equal(grantBytes(newState(12), HEX), 240);
+  t.equal(grantBytes(newState(12), HEX), 264);
 });
