@@ -1,5 +1,6 @@
 /** The sections of the Benchmarks page that compare each client with other services. */
 import { MS_PER_S } from '../../src/collections/units.js';
+import { PACE } from '../../src/replica/quotas/result-pace.js';
 import { defaultSettings } from '../../src/schema/settings.js';
 import { table } from '../../test/docs/generate/markdown-table.js';
 import { MANY_CALLERS } from '../languages/plan.js';
@@ -104,10 +105,10 @@ second.`,
   ];
 }
 
-/** The acquires a second whose results the nodes can store with the default settings. */
+/** The acquires a second that a busy program gets with the default settings. */
 export function httpAcquiresMax(): string {
   const { freeResultsMax, resultRetentionMs } = defaultSettings();
-  return format((freeResultsMax * MS_PER_S) / resultRetentionMs);
+  return format((PACE * freeResultsMax * MS_PER_S) / resultRetentionMs);
 }
 
 export function batchesSection({ runs: { httpBatch: run } }: Results): string[] {

@@ -21,7 +21,7 @@ const PACED_FROM = 3 / 4;
 const TRICKLE_FROM = 31 / 32;
 const STOPPED_FROM = 127 / 128;
 /** These are fractions of the bound's rate. */
-const PACE = 15 / 16;
+export const PACE = 15 / 16;
 const TRICKLE = 1 / 40;
 /** A bound that has grown by this factor was raised, which ends the pacing. */
 const RAISED = 1.25;
