@@ -1,6 +1,7 @@
 /**
  * Writes dist/: the ES modules with constant bindings, their source maps and declarations, the
- * assets, and a CommonJS copy. It deletes every other file there, and checks no types.
+ * assets, a CommonJS copy, and the bundles of `holdfast lock`. It deletes every other file there,
+ * and checks no types.
  *
  * If a source cannot be compiled, it exits with status 1 and writes nothing. It runs in its own
  * process, because it imports a package that its caller may have only just installed.
@@ -8,6 +9,7 @@
 
 import fs from 'node:fs';
 import path from 'node:path';
+import { bundleInPlace } from './bundle.mjs';
 import { commonJsOf } from './commonjs.mjs';
 import { relocatedMap, succeeds, transpile } from './compiler.mjs';
 import { withConstantBindings } from './constant-bindings.mjs';
@@ -16,6 +18,8 @@ import { isAsset, listFiles, listProductSources, root } from './project.mjs';
 
 const src = path.join(root, 'src');
 const dist = path.join(root, 'dist');
+/** The programs that start for each job of `holdfast lock`. No module imports from them. */
+const BUNDLED = ['cli/start-lock.js', 'cli/watchdog/main.js'];
 
 /** @type {(file: string, text: string) => string} completes an output of the compiler */
 function finish(file, text) {
@@ -53,4 +57,8 @@ function writeDist(outputs) {
   fs.chmodSync(path.join(dist, 'cli/main.js'), 0o755);
 }
 
-if (!succeeds(() => writeDist(compileProduct()))) process.exitCode = 1;
+if (succeeds(() => writeDist(compileProduct()))) {
+  for (const entry of BUNDLED) await bundleInPlace(path.join(dist, entry));
+} else {
+  process.exitCode = 1;
+}

@@ -10,6 +10,8 @@ import { projectFile } from './paths.js';
 const COPIED = ['package.json', 'package-lock.json', 'tsconfig.json', 'tsconfig.build.json'];
 const LINKED = ['.package-lock.json', '@types', 'es-module-lexer', 'typescript'];
 const SOURCES = {
+  'cli/start-lock.ts': `import '../client/index.js';`,
+  'cli/watchdog/main.ts': `import '../../client/index.js';`,
   'cli/main.ts': `import { fail } from '../client/index.js';\nconsole.log('started');\nfail();`,
   'client/index.ts': [
     'import {',
