@@ -1,6 +1,6 @@
 /**
  * The fast path of a batch. It sends plain items without the objects of an HTTP call:
- * - an acquire with a sequence of an attached session, and no terms but a TTL and a wait;
+ * - an acquire of an attached session with a sequence or an id, and no terms but a TTL and a wait;
  * - a release that has only its lease.
  *
  * Invariants:
@@ -10,10 +10,11 @@
  *   sent the operation. For example, LOCK_BUSY and "queued" are written by the general path.
  */
 import { MS_PER_S } from '../../collections/units.js';
-import { NAME_BYTES_MAX, WAIT_UNLIMITED_MS } from '../../limits.js';
-import { CommandKind } from '../../schema/commands.js';
+import { NAME_BYTES_MAX, REQUEST_ID_BYTES_MAX, WAIT_UNLIMITED_MS } from '../../limits.js';
+import { CommandKind, Commands } from '../../schema/commands.js';
 import { ErrorCode } from '../../schema/errors.js';
 import type { Json } from '../../views/event-json.js';
+import { putField } from '../../wire/client/encode.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import { LONE_SURROGATE } from '../../wire/msgpack/utf8.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
@@ -33,6 +34,7 @@ import { sampledTraceId } from './traceparent.js';
 
 const OK = 200;
 const WAIT_AT = 7;
+const PLAIN_ID = new RegExp(`^[!-~]{1,${REQUEST_ID_BYTES_MAX}}$`);
 
 /** Returns the member `kind` of an item that has no other, or else null. */
 function soleMember(item: unknown, kind: string): Json | null {
@@ -45,7 +47,8 @@ function soleMember(item: unknown, kind: string): Json | null {
 function hasOnlyPlainTerms(members: Json): boolean {
   for (const name in members) {
     const value = members[name];
-    if (name === 'name' || name === 'session_id' || name === 'sequence') continue;
+    if (name === 'name' || name === 'session_id') continue;
+    if (name === 'sequence' || name === 'request_id') continue;
     if (name === 'ttl_ms' || name === 'wait_ms' ? isCount(value) : isPlainOption(name, value))
       continue;
     return false;
@@ -56,7 +59,14 @@ function hasOnlyPlainTerms(members: Json): boolean {
 function isPlainOption(name: string, value: unknown): boolean {
   return name === 'acknowledged'
     ? isAcknowledgement(value)
-    : name === 'answer_queued' && value === true;
+    : (name === 'answer_queued' || name === 'accepts_hold_max') && value === true;
+}
+
+/** Returns the item's sequence or free-form id, or null unless it has exactly one that is plain. */
+function requestOf({ sequence, request_id: id, acknowledged }: Json): number | string | null {
+  if (id === undefined) return isCount(sequence) && sequence > 0 ? sequence : null;
+  const isAlone = sequence === undefined && acknowledged === undefined;
+  return isAlone && typeof id === 'string' && PLAIN_ID.test(id) ? id : null;
 }
 
 /** The plain items of one batch. */
@@ -99,25 +109,25 @@ export class PlainItems {
 
   private acquireOf(members: Json | null): PlainItem | null {
     if (members === null || !hasOnlyPlainTerms(members)) return null;
-    const { name, sequence, acknowledged = null, ttl_ms: ttlMs = null, wait_ms: waitMs } = members;
+    const { name, acknowledged = null, ttl_ms: ttlMs = null, wait_ms: waitMs } = members;
     if (typeof name !== 'string' || name === '' || name.length > NAME_BYTES_MAX) return null;
-    if (!isCount(sequence) || sequence === 0 || LONE_SURROGATE.test(name)) return null;
+    const request = requestOf(members);
+    if (request === null || LONE_SURROGATE.test(name)) return null;
     if (waitMs !== undefined && members['answer_queued'] !== true) return null;
     const session = this.attached(members['session_id']);
     if (session === null) return null;
-    const operation = [
-      CommandKind.Acquire,
-      sequence,
-      session.id,
-      acknowledged,
-      this.trace,
-      name,
-    ].slice();
-    if (waitMs !== undefined) operation.push(ttlMs, waitMs);
-    else if (ttlMs !== null) operation.push(ttlMs);
+    const { id, idText } = session;
+    const head = [CommandKind.Acquire, request, id, acknowledged, this.trace, name];
+    const operation = head.slice() as PackValue[];
+    if (waitMs !== undefined) operation.push(ttlMs as PackValue, waitMs as PackValue);
+    else if (ttlMs !== null) operation.push(ttlMs as PackValue);
+    if (members['accepts_hold_max']) putField(operation, Commands.Acquire, 'acceptsHoldMax', true);
+    if (typeof request === 'string') {
+      return new PlainItem(this, ACQUIRE.route, operation, name, session, null, request);
+    }
     this.meter.onSequence();
-    const sequenced = { sequence, session_id: session.idText };
-    return new PlainItem(this, ACQUIRE.route, operation as PackValue[], name, session, sequenced);
+    const sequenced = { sequence: request, session_id: idText };
+    return new PlainItem(this, ACQUIRE.route, operation, name, session, sequenced, '');
   }
 
   private releaseOf(members: Json | null): PlainItem | null {
@@ -127,7 +137,7 @@ export class PlainItems {
     const lease = typeof text === 'string' ? bytesOfHex(text) : null;
     if (lease === null) return null;
     const operation = [CommandKind.Release, null, null, null, this.trace, lease].slice();
-    return new PlainItem(this, RELEASE.route, operation, text as string, null, null);
+    return new PlainItem(this, RELEASE.route, operation, text as string, null, null, '');
   }
 
   private attached(idText: unknown): NamedSession | null {
@@ -146,7 +156,6 @@ class PlainItem implements Caller, Asked {
   correlation = 0;
   readonly leaseId = '';
   readonly nodeId = 0;
-  readonly key = '';
 
   constructor(
     private readonly batch: PlainItems,
@@ -155,6 +164,7 @@ class PlainItem implements Caller, Asked {
     readonly subject: string,
     private readonly session: NamedSession | null,
     readonly sequenced: Sequenced | null,
+    readonly key: string,
   ) {}
 
   get waitMs(): number {

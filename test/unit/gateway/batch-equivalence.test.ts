@@ -11,17 +11,23 @@ const sometimes = <Value>(value: fc.Arbitrary<Value>) =>
   fc.oneof({ weight: 5, arbitrary: fc.constant(undefined) }, { weight: 1, arbitrary: value });
 const NAME = fc.constantFrom('x', 'y/é', 'z%2F"\\', 'a b', 'p', 'q', 'r', 's', 'x\u0001');
 
+/** With plain terms, these take the fast path if the batch has the secret. */
+const NO_SECRET = ['no secret', 'no secret', 'no secret'];
+
 const ACQUIRE = fc.record({
   name: NAME,
   /** Few enough that some are repeated, with the same terms or with others. */
   request: fc.nat(400),
-  session: fc.constantFrom('none', 'none', 'first', 'second', 'wrong secret', 'no secret'),
+  session: fc.constantFrom('none', 'none', 'first', 'second', 'wrong secret', ...NO_SECRET),
+  /** How a free-form id begins. The last makes it too long. */
+  id: fc.constantFrom('r', 'r', 'r', 'r', '"\\', 'é ', 'r'.repeat(61), 'r'.repeat(64)),
   waits: fc.boolean(),
   hasSequence: fc.boolean(),
   terms: fc.record({
     ttl_ms: sometimes(fc.constantFrom<unknown>(5_000, 1, -1, '5')),
     mode: sometimes(fc.constantFrom('shared', 'shared', 'sole')),
     metadata: sometimes(fc.string()),
+    accepts_hold_max: fc.constantFrom<unknown>(undefined, true, true, false, 1),
     lock_delay_ms: sometimes(fc.constant(0)),
     hold_ms_max: sometimes(fc.constant(LONG_MS)),
     more_names: sometimes(fc.uniqueArray(NAME, { maxLength: 2 })),
@@ -100,8 +106,8 @@ class Script {
         const lease_id = this.leases.at(-1 - (step.release % Math.min(6, this.leases.length)))!;
         return [{ release: { lease_id, ...step.flags } }];
       }
-      const { name, request, session, waits, hasSequence, terms } = step;
-      const acquire = { name, request_id: `r${request}`, ...terms };
+      const { name, request, id, session, waits, hasSequence, terms } = step;
+      const acquire = { name, request_id: id + request, ...terms };
       if (session === 'none') return [{ acquire }];
       const { session_id, secret } = this.sessions[session === 'second' ? 1 : 0]!;
       const wait = waits && { wait_ms: LONG_MS, answer_queued: true };
