@@ -28,6 +28,8 @@ class Item:
     text = b""
     token: str | None = None
     """What the token function has given its caller. Otherwise the sender asks for the token."""
+    away: "set[Item] | None" = None
+    """Once it is in a batch, this has the items there whose callers have not gone on."""
     is_left = False
     """True once its caller no longer waits. It is then not sent, unless that has begun."""
 

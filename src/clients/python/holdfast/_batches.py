@@ -41,6 +41,8 @@ ITEM_BYTES_MAX = 12 << 10
 BATCHES_MAX = 4
 NEAR_S = 0.02
 """No call waits for others to join its batch for longer than this."""
+PAUSE_S, PAUSE_ITEMS_LEAST = 0.001, 16
+"""The task that completes a batch of this size waits for its write, but for no longer than this."""
 START_S = 0.1
 """A thread that has not begun after this time is started again."""
 
@@ -88,21 +90,32 @@ class Batches:
         """These may have callers that are away. Only the thread that takes items changes this."""
         self._is_idle = True
         """False while that thread will look at the queues again within `NEAR_S` by itself."""
+        self._written, self._may_pause = Gate(), False
+        """A task pauses at most once for each batch that was written, so a stall delays no loop."""
         self._gate, self._taking = Gate(), threading.Lock()
         self._started_at = -math.inf
         self.crowded_until = 0.0
         """Until then, a call joins a batch although no other is under way."""
 
-    def add(self, item: Item) -> bool:
+    def add(self, item: Item, is_of_task: bool) -> bool:
+        """Return False if no thread can be started."""
         self._queues[item.request.lane].append(item)
-        return self.wake() if self._is_idle or self._is_worth_a_batch() else True
+        if not self._is_worth_a_batch():
+            return not self._is_idle or self.wake()
+        if is_of_task and self._may_pause and self._queued() >= PAUSE_ITEMS_LEAST:
+            # An event loop would keep the GIL until all its tasks have run, and so delay the write.
+            self._may_pause = False
+            self._written.wait(0)
+            self._gate.open()
+            self._written.wait(PAUSE_S)
+        return self.wake()
 
     def on_resumed(self, item: Item) -> None:
-        """Its caller goes on, so the queued calls need not wait for that caller's next one."""
-        for batch in self._recent:
-            batch.away.discard(item)
-        if self._is_worth_a_batch():
-            self._gate.open()
+        """Its caller goes on. After the last of a batch, the queued calls need wait no longer."""
+        if away := item.away:
+            away.discard(item)
+            if not away:
+                self._gate.open()
 
     def _is_worth_a_batch(self) -> bool:
         queued, away = self._queued(), 0
@@ -188,6 +201,7 @@ class Batches:
                 item.end("alone", False)
                 continue
             batch.items.append(item)
+            item.away = batch.away
             batch.away.add(item)
             batch.size += len(item.text)
             if batch.size >= room:
@@ -205,9 +219,14 @@ class Batches:
         except RuntimeError:
             job()
 
+    def _encode(self, batch: _Batch) -> bytes:
+        text, self._may_pause = batch.encode(), True
+        self._written.open()  # This thread has the GIL until it writes.
+        return text
+
     def _deliver(self, batch: _Batch) -> None:
         request = Request("POST", "/v1/batch", "statuses", shard=self._shard, secret=batch.secret)
-        request.encode, request.token = batch.encode, batch.items[0].token
+        request.encode, request.token = partial(self._encode, batch), batch.items[0].token
         request.attempt = attempt = Attempt(batch.route, 0)
         for item in batch.items:
             item.endpoint, item.attempt = batch.endpoint, attempt

@@ -36,10 +36,12 @@ class Claims:
     @exclusive
     def add(self, claim: Claim) -> list[Claim]:
         """Make the claim the newest of its names, and return the oldest other claim of each."""
-        self.remove(claim)
-        queues = [self._by_name.setdefault(name, {}) for name in claim.names]
-        oldest = [next(iter(queue)) for queue in queues if queue]
-        for queue in queues:
+        oldest = []
+        for name in claim.names:
+            queue = self._by_name.setdefault(name, {})
+            queue.pop(claim, None)
+            if queue:
+                oldest.append(next(iter(queue)))
             queue[claim] = None
         return oldest
 

@@ -107,6 +107,24 @@ class Together(BatchTest):
         self.assertLess(max(sizes), 64 << 10)
         self.assertLess(len(self.batches), 30)
 
+    def test_a_stalled_batch_pauses_the_event_loop_only_once(self):
+        self.client.acquire("a")
+        gate, self.batches = self.hold_batches(), []
+        written = self.client._core.transport._batches["main"]._written
+
+        async def work():
+            calls = [asyncio.create_task(self.tasks.acquire("first"))]
+            await asyncio.to_thread(wait_for, lambda: self.batches)
+            with mock.patch.object(written, "wait") as wait:
+                calls += [asyncio.create_task(self.tasks.acquire(f"n/{i}")) for i in range(300)]
+                await asyncio.sleep(0)
+            gate.set()
+            await asyncio.gather(*calls)
+            return [each for each in wait.call_args_list if each.args[0] > 0]
+
+        with mock.patch("holdfast._batches.BATCHES_MAX", 1):
+            self.assertEqual(len(asyncio.run(work())), 1)
+
     def test_each_call_gets_its_own_result(self):
         with ThreadPoolExecutor(3) as pool, self.rival.lock("busy"):
             waiter = pool.submit(self.client.acquire, "busy", wait=600)
