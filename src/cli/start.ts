@@ -56,7 +56,7 @@ export async function start(
   });
   const status = await program.run(args);
   process.exitCode ||= status;
-  // At exit Node restores the terminal modes that it found at startup, which would undo a job's stty.
+  // At exit Node restores the terminal modes of its start, which would undo a job's stty.
   process.once('exit', () => {
     for (const fd of [0, 1, 2]) if (mayRunJob && isatty(fd)) closeSync(fd);
   });

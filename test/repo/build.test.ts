@@ -8,7 +8,7 @@ import { matchExactly } from './match-exactly.js';
 import { projectFile } from './paths.js';
 
 const COPIED = ['package.json', 'package-lock.json', 'tsconfig.json', 'tsconfig.build.json'];
-const LINKED = ['.package-lock.json', '@types', 'es-module-lexer', 'typescript'];
+const LINKED = ['.package-lock.json', '@types', 'es-module-lexer', 'esbuild', 'typescript'];
 const SOURCES = {
   'cli/start-lock.ts': `import '../client/index.js';`,
   'cli/watchdog/main.ts': `import '../../client/index.js';`,

@@ -16,7 +16,7 @@ import type { ClockPort } from '../ports.js';
 
 /** One shard is enough to hold the cluster back, so not all need to be remembered. */
 const SHARDS_MAX = 256;
-/** Reports of one call differ by this much. It is less than cluster time stands still for a call. */
+/** Reports of one call differ by this much. Cluster time stands still longer for a call. */
 const AGE_JITTER_MS = 1_000;
 
 export class Predecessor {

@@ -93,8 +93,8 @@ export function overMemory(state: QuotaContext, accounts: readonly Account[]): E
 
 /**
  * Returns the limit at which the command's result would leave the rest of the state no room. All
- * tallies must be settled first. Cancels, releases and take-overs pass the bound, but store results,
- * so the shares of their `accounts` are checked here.
+ * tallies must be settled first. Cancels, releases and take-overs pass the bound, but store
+ * results, so the shares of their `accounts` are checked here.
  */
 export function overResultBytes(
   state: QuotaContext,

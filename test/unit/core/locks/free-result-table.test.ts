@@ -1,6 +1,5 @@
 /** Packed results come back as they were stored, under no other id, and are small. */
 import { randomBytes, randomUUID } from 'node:crypto';
-import fc from 'fast-check';
 import t from 'tap';
 import { MIB } from '../../../../src/collections/units.js';
 import { MachineState } from '../../../../src/core/locks/machine-state.js';
@@ -8,6 +7,7 @@ import { stateBytes } from '../../../../src/core/locks/tables/state-size.js';
 import { Field, ResultState } from '../../../../src/core/locks/tables/stored-result.js';
 import { CommandKind, FEATURE_LEVEL_MAX } from '../../../../src/schema/commands.js';
 import { defaultSettings } from '../../../../src/schema/settings.js';
+import { fc } from '../../../repo/fast-check.js';
 
 const GREATEST = Number.MAX_SAFE_INTEGER;
 const HEX = '0123456789abcdef0123456789abcdef';
@@ -51,7 +51,7 @@ t.test('any record comes back whole', async (t) => {
     const gotId = got.id.subarray(0, got.idBytes);
     return id.equals(gotId) && `${got.numbers} ${got.words}` === `${draft.numbers} ${draft.words}`;
   });
-  t.doesNotThrow(() => fc.assert(comesBack, { numRuns: 500, seed: 1 }));
+  t.doesNotThrow(() => fc.assert(comesBack, { numRuns: 500 }));
 });
 
 t.test('ids that spell the same bytes are different requests', async (t) => {
@@ -76,9 +76,9 @@ function grantBytes(state: MachineState, text: string): number {
   numbers[Field.Kind] = CommandKind.Acquire;
   numbers[Field.Ordinal] = 50_000 * 365 * 86_400;
   numbers[Field.EntryTime] = 365 * 86_400_000;
-  numbers[Field.Retention] = numbers[Field.EntryTime] + state.settings.resultRetentionMs;
+  numbers[Field.Retention] = numbers[Field.EntryTime]! + state.settings.resultRetentionMs;
   numbers[Field.TtlMs] = 30_000;
-  numbers[Field.Deadline] = numbers[Field.EntryTime] + 30_000;
+  numbers[Field.Deadline] = numbers[Field.EntryTime]! + 30_000;
   numbers[Field.Token] = numbers[Field.Revision] = GREATEST;
   draft.words.fill(-1, 0, 4);
   state.freeResults.create(draft);
