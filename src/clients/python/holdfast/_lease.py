@@ -117,8 +117,14 @@ class BaseLease:
         if self._mark.line:
             self._other_marks.append(_offload.watch())
         entered = _blocks.begin(self)
-        entered.may_outlive = cancels and entered.task is not None and not entered.is_in_generator()
-        self._hold.join(entered)
+        try:
+            if cancels and entered.task is not None:
+                entered.may_outlive = not entered.is_in_generator()
+            self._hold.join(entered)
+        except BaseException:
+            if entered not in self._hold.blocks:
+                entered.end()  # A signal handler has raised, and no exit would find this block.
+            raise
         return entered
 
     def _leave_behind(self, error: BaseException | None, futures: Collection[object] = ()) -> None:

@@ -13,6 +13,8 @@ from fake_node import NodeTest, wait_for
 
 import holdfast
 import holdfast.aio
+from holdfast._block_index import entries
+from holdfast._blocks import begun
 from holdfast._process import Process
 from holdfast._scope import Scope, block
 
@@ -83,12 +85,15 @@ class Signals(NodeTest):
             client.close()
 
         self.enterContext(mock.patch("threading.RLock", new_lock))
+        before = set(entries(begun()))
         for number in itertools.count():
             client = holdfast.Client(self.node.url, timeout=600)
             with interrupted(has_taken_a_mutex, number) as raised:
                 work()
             self.assertEqual([each for each in locks if each._is_owned()], [], number)
             self.in_another_thread(client.close)
+            added = set(entries(begun())) - before
+            self.assertEqual([each for _, each in added if each.is_open()], [], number)
             if not raised:
                 break
         self.assertGreater(number, 20)
