@@ -139,9 +139,11 @@ const PLAIN_FIELDS: ReadonlyMap<number, readonly string[]> = new Map([
 function classify(target: Command, command: ModelCommand): void {
   const { kind, request, session } = command;
   const basic = PLAIN_FIELDS.get(kind) ?? [];
-  target.hasOptions = Object.entries(command).some(
-    ([name, value]) => value !== undefined && !basic.includes(name),
+  const options = Object.entries(command).flatMap(([name, value]) =>
+    value === undefined || basic.includes(name) ? [] : [name],
   );
+  target.hasOptions = options.length > 0;
+  target.hasTerms = options.some((name) => name !== 'acceptsHoldMax');
   const isInSession = request.kind === 'sequence' && session !== undefined;
   const isBare = request.kind === 'none' && session === undefined;
   target.isOrdinary = !target.hasOptions && (kind === CommandKind.Acquire ? isInSession : isBare);

@@ -36,6 +36,11 @@ class CommandRecord {
    * False for an acquire or a release that has only its basic fields, so no option needs a look.
    */
   hasOptions = true;
+  /**
+   * False if it has no option, or only `accepts_hold_max`. Python and Go always send that, but it
+   * matters only under a policy.
+   */
+  hasTerms = true;
   kind = 0;
   principal = 0;
   /** Ranges point into these bytes, which are valid until `apply` returns. */
@@ -119,7 +124,7 @@ class CommandRecord {
     this.filled = 0;
     this.fieldCount = 0;
     this.isOrdinary = false;
-    this.hasOptions = true;
+    this.hasOptions = this.hasTerms = true;
     this.kind = 0;
     this.principal = 0;
     this.bytes = NO_BYTES;
@@ -134,7 +139,7 @@ class CommandRecord {
     if (!this.isOrdinary || this.bytes !== bytes) {
       this.reset();
       this.bytes = bytes;
-      this.hasOptions = false;
+      this.hasOptions = this.hasTerms = false;
       this.isOrdinary = true;
     } else if (kind !== this.kind || fieldCount !== this.fieldCount) this.resetOrdinaryFields();
     // Operations of one kind and length overwrite each other's fields, except for these two.

@@ -6,7 +6,7 @@
  */
 import type { Command } from '../../core/locks/command.js';
 import { OPERATION_BYTES_MAX, REQUEST_ID_BYTES_MAX } from '../../limits.js';
-import { CommandKind } from '../../schema/commands.js';
+import { CommandKind, Commands } from '../../schema/commands.js';
 import type { CommandRow } from '../../schema/define.js';
 import { Fault, faultOf } from '../../schema/faults.js';
 import { HEAD_ROWS } from '../../schema/fields.js';
@@ -29,6 +29,8 @@ import { basicFieldsOf } from './ordinary-operation.js';
 
 const HEAD_FIELDS = HEAD_ROWS.length;
 const ACQUIRE_FIELDS_KNOWN_TO_ALL = 12;
+const ACCEPTS_HOLD_MAX =
+  1 << Commands.Acquire.fields.findIndex(({ key }) => key === 'acceptsHoldMax');
 const FAULT_REQUEST = faultOf('request');
 const FAULT_SESSION = faultOf('session');
 const FAULT_TRACE = faultOf('trace');
@@ -64,6 +66,7 @@ export function decodeOperation(
   if (at < 0) return -at;
   if (at !== end) return Fault.Operation;
   command.hasOptions = hasOptions(command);
+  command.hasTerms = command.hasOptions && !acceptsOnly(command);
   if (command.prefixOffset >= 0 && command.nameOffset < 0) command.isPrefix = true;
   const fault = checkHead(layout.row, command) || checkFields(layout, fieldCount, command);
   if (command.isPrefix) {
@@ -78,6 +81,10 @@ function hasOptions({ kind, fieldCount, filled }: Command): boolean {
   const basic = basicFieldsOf(kind);
   if (kind !== CommandKind.Acquire) return fieldCount > basic;
   return fieldCount > ACQUIRE_FIELDS_KNOWN_TO_ALL || filled >>> basic !== 0;
+}
+
+function acceptsOnly({ kind, filled }: Command): boolean {
+  return kind === CommandKind.Acquire && (filled & ~ACCEPTS_HOLD_MAX) >>> basicFieldsOf(kind) === 0;
 }
 
 /** A secret is 128 random bits, so all zeros is a mistake. */

@@ -147,7 +147,7 @@ function beyondPolicy(field: string, ms: number, limit: number): Fault | null {
 
 function readOptions(state: MachineState, command: Command, policies: Policies): Fault | null {
   state.acquire.options = null;
-  if (!command.hasOptions && policies.length === 0) return null;
+  if (!command.hasTerms && policies.length === 0) return null;
   const { lockDelayMs, holdMsMax: asked, holdMsMin } = command;
   const { leaseTtlMsGreatest } = state.settings;
   if (lockDelayMs > leaseTtlMsGreatest) return ['lock_delay_ms'];

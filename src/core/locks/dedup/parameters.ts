@@ -51,7 +51,7 @@ for (const row of COMMAND_ROWS) APPENDED[row.number] = appendedFields(row);
  */
 export function digestParameters(state: MachineState, command: Command): void {
   const { hash } = state;
-  const fields = basicFields(command) | (command.hasOptions ? optionFields(command) : 0);
+  const fields = basicFields(command) | (command.hasTerms ? optionFields(command) : 0);
   hash.beginWith(TAG_PARAMETERS, command.kind | fields);
   if ((fields & HAS_SESSION) !== 0) {
     hash.id(command.session0, command.session1, command.session2, command.session3);
@@ -62,7 +62,7 @@ export function digestParameters(state: MachineState, command: Command): void {
   if ((fields & HAS_NAME) !== 0) hash.bytes(command.bytes, command.nameOffset, command.nameBytes);
   if ((fields & HAS_TTL) !== 0) hash.number(command.ttlMs);
   if ((fields & HAS_WAIT) !== 0) hash.number(command.waitMs);
-  if (command.hasOptions) digestOptions(hash, command, fields);
+  if (command.hasTerms) digestOptions(hash, command, fields);
   hash.finish();
   state.parameters0 = hash.h0 | 0;
   state.parameters1 = hash.h1 | 0;

@@ -5,8 +5,9 @@
 import assert from 'node:assert/strict';
 import t from 'tap';
 import { Command } from '../../../../src/core/locks/command.js';
-import { CommandKind } from '../../../../src/schema/commands.js';
+import { CommandKind, Commands } from '../../../../src/schema/commands.js';
 import { Fault } from '../../../../src/schema/faults.js';
+import { operationOf } from '../../../../src/wire/client/encode.js';
 import { decodeOperation } from '../../../../src/wire/client/operation.js';
 import { decodeOrdinary, NOT_ORDINARY } from '../../../../src/wire/client/ordinary-operation.js';
 import { skipAt } from '../../../../src/wire/msgpack/reader.js';
@@ -49,8 +50,20 @@ function compare(bytes: Uint8Array, used: Command): void {
   const wanted = decodeOperation(bytes, 0, isOrdinary ? end : bytes.length, fresh);
   assert.equal(isOrdinary ? Fault.None : decodeOperation(bytes, 0, bytes.length, used), wanted);
   if (wanted !== Fault.None) return;
-  assert.deepEqual([readBack(used), used.hasOptions], [readBack(fresh), fresh.hasOptions]);
+  const flagsOf = ({ hasOptions, hasTerms }: Command) => [hasOptions, hasTerms];
+  assert.deepEqual([readBack(used), flagsOf(used)], [readBack(fresh), flagsOf(fresh)]);
 }
+
+t.test('each field of an acquire is a term, except accepts_hold_max', async (t) => {
+  const values = { uint: 1, bool: true, text: 'a', bytes: Uint8Array.of(1), names: ['b'] };
+  const command = new Command();
+  for (const { key, type } of Commands.Acquire.fields.slice(3)) {
+    const fields = { name: 'a', acceptsHoldMax: true, [key]: Reflect.get(values, type) };
+    const bytes = packOurs(operationOf(Commands.Acquire, fields, { request: 'id' }));
+    t.equal(decodeOperation(bytes, 0, bytes.length, command), Fault.None, key);
+    t.strictSame([command.hasOptions, command.hasTerms], [true, key !== 'acceptsHoldMax'], key);
+  }
+});
 
 t.test('what clients write most is taken by the fast path', async (t) => {
   const command = new Command();
