@@ -8,7 +8,6 @@ import {
   CURVE_NODES,
   CURVE_RATES,
   FLUSH_DELAY_MS_MAX,
-  LEASES_DEFAULT,
   SEQUENCED,
   SLICE_S,
   SLICE_S_MAX,
@@ -50,11 +49,10 @@ Options:
   --rates LIST      for load-curve: the offered rates (${CURVE_RATES})
   --nodes LIST      for load-curve: the cluster sizes (${CURVE_NODES}); one size for
                     ${ANY_SIZE.slice(1).join(', ')}
-  --connections C   connections to the nodes; for fleet and the scene leader-stalls, clients
+  --connections C   connections to the nodes; for the scene leader-stalls, clients
   --inflight I      requests in flight over all of them, in a closed loop; for features, the
                     only number of callers
-  --leases N        leases that end together (expiry: ${LEASES_DEFAULT}), or are held (snapshot,
-                    features)
+  --leases N        leases that are held, for snapshot and features
   --snapshot-entries N  entries after which each node makes a snapshot
   --io-threads N    I/O threads of each node, 0 to ${IO_THREADS_MAX} or auto; --against gets none
   --flush-delay MS  adds 1 to ${FLUSH_DELAY_MS_MAX} ms to each flush of a node; needs Linux and cc
@@ -69,8 +67,7 @@ Options:
   --build COMMIT    for open-loop and network: measures that commit instead of this checkout
   --systems LIST    for peers: NAME[:INFLIGHT…],… or "targets", which is each near its best;
                     ${SYSTEM_KEYS.join(', ')}
-  --http-engine E   node, uws, or both in turns with their ratio; for http, http-fleet, and
-                    watch-fanout, whose watchers then use WebSockets
+  --http-engine E   node, uws, or both in turns with their ratio; for http
   --transport T     for overload: ${TRANSPORTS.join(', ')};
                     for network: tcp, or tls, which includes authentication
   --scenes LIST     for network: scenes or groups of them (all), each for at most --duration

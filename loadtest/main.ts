@@ -37,7 +37,7 @@ import { EXIT_UNAVAILABLE, UsageError } from './usage-error.js';
 const PAGES_DIRECTORY = 'dist-test/bench/reports';
 const HISTORY_FILE = 'loadtest/history.jsonl';
 /** Profiles that run the built TypeScript client. */
-const WITH_CLIENT = ['client', 'features', 'fleet', 'java', 'network', 'peers', 'shards'];
+const WITH_CLIENT = ['client', 'features', 'java', 'network', 'peers', 'shards'];
 
 /** Fails before the run instead of after it, when minutes of measurements would be lost. */
 function checkWritable(flag: string, file: string | null): void {

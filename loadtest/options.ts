@@ -27,7 +27,7 @@ export interface BenchOptions {
   readonly leases: number;
   /** For nodes that the benchmark starts; null for their default. */
   readonly snapshotEntries: number | null;
-  /** Null: the nodes' default, and watch-fanout uses TCP. */
+  /** Null: the nodes' default. */
   readonly httpEngine: 'node' | 'uws' | 'both' | null;
   /** How the load of `overload` connects, or the clients of `network`. */
   readonly transport: (typeof TRANSPORTS)[number];
@@ -80,17 +80,14 @@ const OWN_NODES = [
   'network',
   'peers',
   'snapshot',
-  'idle',
   'connections',
   'overload',
   'security',
   'shards',
-  'tenants',
   'languages',
   'java',
   'load-curve',
   'http',
-  'http-fleet',
   'http-batch',
   'features',
 ];
@@ -102,39 +99,26 @@ export const DRIVEN_FROM_HERE = [
   'node-cpu',
   'open-loop',
   'interview',
-  'burst',
   'client',
-  'idle',
   'connections',
   'overload',
-  'fleet',
   'network',
   'load-curve',
   'http',
-  'http-fleet',
   'http-batch',
   'features',
 ];
 /** Profiles that take --slices. */
-export const SLICED = [
-  'headline',
-  'security',
-  'shards',
-  'client',
-  'latency',
-  'http',
-  'hot',
-  'node-cpu',
-];
+export const SLICED = ['headline', 'security', 'shards', 'client', 'http', 'hot', 'node-cpu'];
 /** Profiles that take --sequences. */
 export const SEQUENCED = ['http-batch', 'network'];
 export const SLICE_S = 2;
 /** A load's leases must outlast two slices of the other cluster. */
 export const SLICE_S_MAX = 5;
 /** Profiles that take --nodes. */
-export const ANY_SIZE = ['load-curve', 'connections', 'fleet', 'client', 'idle', 'tenants'];
+export const ANY_SIZE = ['load-curve', 'connections', 'client'];
 /** Profiles with processes whose flushes --flush-delay would not reach, such as etcd. */
-const UNDELAYED = ['peers', 'http', 'http-fleet', 'languages', 'java', 'shards', 'network'];
+const UNDELAYED = ['peers', 'http', 'languages', 'java', 'shards', 'network'];
 /** With slower flushes, a leader would hand its leadership over. */
 export const FLUSH_DELAY_MS_MAX = 50;
 export const CURVE_NODES = '1,3,5';
@@ -322,7 +306,6 @@ function checkCombination(values: Values, defaults: ProfileDefaults): void {
   refuse('inflight', defaults.rate !== null, `${profile} is an open loop, use --rate`);
   const hasInflight = defaults.inflight !== null || profile === 'features';
   refuse('inflight', !hasInflight, `${profile} sets the number in flight itself`);
-  refuse('connections', profile === 'idle', 'idle has no connections');
   const hasLibraries = profile === 'languages' || profile === 'java';
   const opensOwn = hasLibraries || profile === 'features';
   refuse('connections', opensOwn, 'each library opens its own connections');
@@ -333,7 +316,7 @@ function checkCombination(values: Values, defaults: ProfileDefaults): void {
   refuse('against', hasEndpoints || isPeers, 'not with --endpoints or the profile peers');
   refuse(
     'against',
-    !isSliced && (hasLibraries || ['security', 'shards', 'tenants'].includes(profile)),
+    !isSliced && (hasLibraries || ['security', 'shards'].includes(profile)),
     `not with the profile ${profile}`,
   );
   refuse('against', isHalfRate, 'both builds need the same rate, so give --rate a number');
@@ -387,10 +370,8 @@ function parseEngine(
   endpoints: string | undefined,
 ): BenchOptions['httpEngine'] {
   if (text === undefined) return null;
-  if (!['http', 'http-fleet', 'watch-fanout'].includes(profile) || endpoints !== undefined) {
-    throw new UsageError(
-      '--http-engine: only for http, http-fleet and watch-fanout, without --endpoints',
-    );
+  if (profile !== 'http' || endpoints !== undefined) {
+    throw new UsageError('--http-engine: only for the profile http, without --endpoints');
   }
   if (text === 'node' || text === 'uws' || text === 'both') return text;
   throw new UsageError(`--http-engine ${text}: give node, uws or both`);

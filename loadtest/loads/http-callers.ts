@@ -103,19 +103,6 @@ export async function sessionCaller(
   return { ...plainCaller(host), acquire, close };
 }
 
-/** The same requests as plainCaller's, for a server that only repeats what it was asked. */
-export function bareCaller(host: string): HttpCaller {
-  const plain = plainCaller(host);
-  return {
-    ...plain,
-    isGranted(body) {
-      plain.isGranted(body); // Takes the lease id. There is no token to check.
-      return body.includes('"asked":{"ttl_ms"');
-    },
-    isReleased: (body) => body.includes('"asked":""'),
-  };
-}
-
 /** etcd's JSON gateway: a create-if-absent transaction under one lease, then a delete. */
 export async function etcdCaller(host: string): Promise<HttpCaller> {
   const grant = { method: 'POST', body: JSON.stringify({ TTL: ETCD_LEASE_TTL_S }) };

@@ -110,7 +110,7 @@ export class OpenLoop implements Load, FleetHandler {
   }
 
   /** Multiplies every rate by `factor` of what the options say, from now on. */
-  setLoad(factor: number): void {
+  private setLoad(factor: number): void {
     const nowMs = performance.now();
     const { acquiresPerSecond, renewalsPerSecond } = this.options;
     this.acquires.setRate(nowMs, acquiresPerSecond * factor);

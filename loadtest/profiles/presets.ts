@@ -50,13 +50,8 @@ export const PROFILES: Readonly<Record<string, ProfileDefaults>> = {
     // A node, a client and the compilers of both share one core.
     warmUpS: 15,
   },
-  tenants: {
-    ...open('a tenant at 600/s, alone and beside one that sends every costly command', 600, 10),
-    warmUpS: 3,
-  },
   'open-loop': open('a fixed schedule of 50,000/s, latency from the moment due', 50_000, 10),
   'load-curve': steady('acquire latency at 1,000 to 24,000/s, on 1, 3 and 5 nodes', 8, 3),
-  latency: closed('one connection, one in flight', 1, 1),
   connections: steady('CPU and memory with 1,000 to 9,990 connections, one in flight each', 0, 10),
   overload: {
     ...closed(
@@ -66,8 +61,6 @@ export const PROFILES: Readonly<Record<string, ProfileDefaults>> = {
     ),
     durationS: 300,
   },
-  fleet: steady('1,000 shipped clients, one in flight each; beside a bare echo server', 1_000, 10),
-  idle: { ...closed('CPU of five nodes without a client', 0, 0), inflight: null, durationS: 20 },
   interview: {
     ...open(
       '20,000 leases renewed every 10 s, 2,000 acquires/s, 2,000 releases/s, one replica down',
@@ -76,10 +69,7 @@ export const PROFILES: Readonly<Record<string, ProfileDefaults>> = {
     ),
     snapshotEntries: 4_000,
   },
-  burst: open('the mixed workload to 60,000/s at once, and back', 60_000, 60),
-  zipf: closed('names by Zipf 0.99, contended acquires wait; beside headline', 8, 2_048),
   hot: closed('one lock, 1,000 waiters: hand-overs a second', 8, 1_000),
-  expiry: closed('100,000 leases end within a second, under the headline load', 8, 2_048),
   failover: { ...closed('the leader is killed again and again', 1, 16), durationS: 60 },
   network: {
     says: 'silent machines, cut and slow links: all four clients, beside etcd; needs root',
@@ -91,10 +81,6 @@ export const PROFILES: Readonly<Record<string, ProfileDefaults>> = {
   peers: {
     ...closed('etcd, ZooKeeper and Redlock, raw and through their libraries', 8, 1_024),
     rounds: 2,
-  },
-  'watch-fanout': {
-    ...open('5,000 watchers, 50 on each of 100 prefixes; 2,000 events/s to all of them', 2_000, 10),
-    connections: 100,
   },
   snapshot: {
     ...open('a million leases, snapshots under a light load: restart, memory, pauses', 1_000, 10),
@@ -108,11 +94,6 @@ export const PROFILES: Readonly<Record<string, ProfileDefaults>> = {
     ),
     inflight: 64,
   },
-  'http-fleet': steady(
-    'autocannon: 500 connections over all nodes; beside a bare server and etcd',
-    500,
-    HTTP_DURATION_S,
-  ),
   'http-batch': {
     ...steady('autocannon: 64 connections with batches of 32; beside the same without', 64, 90),
     inflight: 2_048,

@@ -1,5 +1,5 @@
 /**
- * The profiles of the built client with default options. In `client`, the raw generator and
+ * The profile `client` runs the built client with default options. The raw generator and
  * `withLock` run on the same nodes, with the same names and the same number in flight.
  */
 
@@ -15,18 +15,6 @@ import { closedLoop, warmNodes } from './run-closed.js';
 /** The report's field for each load, and its title. */
 const TITLES = { raw: 'raw', client: 'client', with_lock: 'withLock' } as const;
 type Side = keyof typeof TITLES;
-
-/** Many clients, each with a connection, a session and one request in flight. */
-export async function runFleet(
-  target: Target,
-  options: BenchOptions,
-  round: Round,
-): Promise<Measured> {
-  const { connections, durationS, profile } = options;
-  const load = LibraryLoad.holdfast(target, connections, false, round.build, connections);
-  const window = await runLoad(target, load, durationS, profile);
-  return { ...plain(window), shape: { inflight: connections } };
-}
 
 export async function runClient(
   target: Target,

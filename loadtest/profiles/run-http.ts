@@ -1,14 +1,13 @@
 /**
- * The profiles that autocannon drives. `http` asks the leader, in sessions. `http-fleet` spreads
- * callers without sessions over all nodes, as a load balancer would. `http-batch` is `http` with
- * and without batches.
+ * The profiles that autocannon drives. `http` asks the leader, in sessions. `http-batch` is `http`
+ * with and without batches.
  */
 import { defaultSettings } from '../../src/schema/settings.js';
 import { readBatches } from '../../test/cluster/harness/batch-counts.js';
 import type { Target } from '../cluster/target.js';
 import type { Check } from '../cluster/verdict.js';
 import { batchConnections } from '../loads/http-batch-load.js';
-import { type OpenCaller, plainCaller, sessionCaller } from '../loads/http-callers.js';
+import { type OpenCaller, sessionCaller } from '../loads/http-callers.js';
 import { connectionsOf, HttpLoad } from '../loads/http-load.js';
 import { sessionTtlMs } from '../loads/load.js';
 import { sampleOf } from '../meters/sample.js';
@@ -38,15 +37,13 @@ async function runWith(
   const { cluster } = target;
   if (cluster === null) throw new Error('only nodes that were started here have known HTTP ports');
   const { profile, connections, durationS } = options;
-  const isSpread = profile === 'http-fleet';
-  const nodeIds = isSpread ? cluster.nodeIds : [(await target.leader()).nodeId];
-  const hosts = nodeIds.map((id) => new URL(cluster.httpUrl(id)).host);
+  const hosts = [new URL(cluster.httpUrl((await target.leader()).nodeId)).host];
   const inSession: OpenCaller = (host, meter) =>
     sessionCaller(host, meter, sessionTtlMs(durationS));
   const open =
     batchSize > 0
       ? batchConnections(batchSize, sessionTtlMs(durationS), options.hasSequences)
-      : connectionsOf(isSpread ? plainCaller : inSession);
+      : connectionsOf(inSession);
   const load = new HttpLoad(hosts, connections, open);
   const title = batchSize > 0 ? `batches of ${batchSize}` : profile;
   const window = await runLoad(target, load, durationS, title);
@@ -57,7 +54,6 @@ async function runWith(
     meters: [load.meter],
     extra: {
       http: {
-        node: isSpread ? 'all' : 'leader',
         connections,
         pipelining: 1,
         batch: batchSize,

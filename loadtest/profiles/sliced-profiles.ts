@@ -36,8 +36,7 @@ export function slicedNodes({ profile }: BenchOptions, measure: OnNodes): OnNode
   const security = { hasTlsAndAuth: profile === 'security', hasEncryption: false };
   return (runner, choices) => {
     if (profile === 'shards') return measure(asShard(runner, choices?.program), choices);
-    const isLight = profile === 'latency' || profile === 'hot';
-    return measure(isLight ? warmed(runner) : runner, { ...choices, security });
+    return measure(profile === 'hot' ? warmed(runner) : runner, { ...choices, security });
   };
 }
 

@@ -6,7 +6,7 @@ import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { compiledFile } from '../../test/repo/paths.js';
 import type { Check } from '../cluster/verdict.js';
-import { bareCaller, etcdCaller } from '../loads/http-callers.js';
+import { etcdCaller } from '../loads/http-callers.js';
 import { connectionsOf, HttpLoad } from '../loads/http-load.js';
 import type { Load } from '../loads/load.js';
 import { type Sample, sampleOutside } from '../meters/sample.js';
@@ -35,38 +35,32 @@ export class References {
 
   async measure(): Promise<void> {
     const { options, extra } = this;
-    const { profile, connections } = options;
+    const { profile } = options;
     if (profile === 'connections') {
       const steps: Sample[] = [];
-      for (const count of connectionCounts(options)) steps.push(await this.onBare('echo', count));
+      for (const count of connectionCounts(options)) steps.push(await this.onBare(count));
       extra['bare_steps'] = steps;
-    } else if (profile === 'fleet') {
-      extra['bare'] = await this.onBare('echo', connections);
-    } else if (profile === 'http' || profile === 'http-fleet') {
-      if (profile === 'http-fleet') extra['bare'] = await this.onBare('http', connections);
-      extra['etcd'] = await this.onEtcd(profile === 'http-fleet');
+    } else if (profile === 'http') {
+      extra['etcd'] = await this.onEtcd();
     }
   }
 
-  private async onBare(kind: 'echo' | 'http', connections: number): Promise<Sample> {
+  private async onBare(connections: number): Promise<Sample> {
     const program = compiledFile('loadtest/references/bare-process.ts');
-    const child = fork(program, [kind], { execArgv: [], stdio: ['ignore', 2, 2, 'ipc'] });
+    const child = fork(program, [], { execArgv: [], stdio: ['ignore', 2, 2, 'ipc'] });
     const exited = once(child, 'exit').then(() => []);
     try {
       const [port] = await Promise.race([once(child, 'message'), exited]);
-      if (port === undefined) throw new Error(`the bare ${kind} server did not start`);
-      const load =
-        kind === 'echo'
-          ? new EchoLoad(port, connections)
-          : new HttpLoad([`${LOOPBACK}:${port}`], connections, connectionsOf(bareCaller));
-      return await this.sample(`bare ${kind}`, load, connections, [child.pid as number]);
+      if (port === undefined) throw new Error('the bare server did not start');
+      const load = new EchoLoad(port, connections);
+      return await this.sample('bare echo', load, connections, [child.pid as number]);
     } finally {
       child.kill('SIGKILL');
       await exited;
     }
   }
 
-  private async onEtcd(isSpread: boolean): Promise<(Sample & { version: string }) | null> {
+  private async onEtcd(): Promise<(Sample & { version: string }) | null> {
     const etcd = new Etcd();
     const version = etcd.version();
     if (version === null) {
@@ -77,7 +71,7 @@ export class References {
     try {
       await etcd.start();
       const { connections } = this.options;
-      const hosts = isSpread ? etcd.endpoints : [`${LOOPBACK}:${await etcd.leader()}`];
+      const hosts = [`${LOOPBACK}:${await etcd.leader()}`];
       const load = new HttpLoad(hosts, connections, connectionsOf(etcdCaller));
       return { version, ...(await this.sample('etcd', load, connections, [])) };
     } finally {

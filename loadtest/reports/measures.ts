@@ -71,9 +71,7 @@ const BY_PROFILE: Readonly<Record<string, Definitions>> = {
     snapshots: ['snapshots made', 'cluster.snapshots.made'],
     ...PROBE,
   },
-  fleet: threadDefinitions('', 'bare.'),
   http: HTTP,
-  'http-fleet': HTTP,
   'http-batch': {
     unbatched_ops_per_second: ['without batches, ops/s', `unbatched.${OPS}`],
     unbatched_p99_ms: ['without batches, p99, ms', 'unbatched.p99_ms'],
@@ -102,15 +100,6 @@ const BY_PROFILE: Readonly<Record<string, Definitions>> = {
     client_cpu_ratio: ['client CPU per operation, the same', ...bothSides('client_cpu_us_per_op')],
     imbalance_points: ['four shards: largest distance from 25 %', 'imbalance_points'],
   },
-  tenants: {
-    alone_p99_ms: ['p99 alone, ms', 'alone.p99_ms'],
-    p99_beside_over_alone: [
-      'p99 beside the noisy tenant ÷ alone',
-      'latency_ms.p99',
-      'alone.p99_ms',
-    ],
-    noisy_rounds: ['its passes through all commands', 'noisy.rounds'],
-  },
   'open-loop': {
     leader_main_cpu_us_per_op: ['leader’s main thread, µs/op', 'leader_main_cpu_us_per_op'],
     headline_ops_per_second: ['headline, ops/s', 'headline_ops_per_second'],
@@ -122,29 +111,13 @@ const BY_PROFILE: Readonly<Record<string, Definitions>> = {
     snapshots: ['snapshots made', 'cluster.snapshots.made'],
     lost_leases: ['leases lost', 'renewals.lost_leases'],
   },
-  burst: {
-    burst_ops_per_second: ['in the burst, ops/s', `burst.${OPS}`],
-    burst_p99_ms: ['p99 of its median second, ms', 'burst.p99_ms_during'],
-    recovered_after_s: ['recovered after, s', 'burst.p99_back_after_s'],
-    refusals: ['rejected', 'refusals'],
-    lost_leases: ['leases lost', 'renewals.lost_leases'],
-  },
-  zipf: {
-    ratio_to_headline: ['zipf ÷ headline', 'ratio_to_headline'],
-    waits_timed_out: ['waits timed out', 'waits_timed_out'],
-  },
   hot: { hand_overs_per_second: ['hand-overs a second', 'hand_overs_per_second'] },
-  expiry: {
-    lateness_p99_ms: ['p99 of lateness, ms', 'expiry.lateness_ms.p99'],
-    last_freed_late_ms: ['lateness of the last, ms', 'expiry.last_freed_late_ms'],
-  },
   failover: {
     kills: ['kills', 'failover_ms.count'],
     outage_p50_ms: ['outage p50, ms', 'failover_ms.p50'],
     outage_p99_ms: ['outage p99, ms', 'failover_ms.p99'],
     outage_max_ms: ['longest outage, ms', 'failover_ms.max'],
   },
-  'watch-fanout': { lag_p99_ms: ['lag p99, ms', 'watch_fanout.lag_ms.p99'] },
   snapshot: {
     peak_mib: ['peak memory of a node, MiB', 'snapshot.peak_mib'],
     holding_mib: ['the same before a snapshot, MiB', 'snapshot.peak_mib_before'],
@@ -260,7 +233,6 @@ function definitionsOf(report: Report): Definitions {
   if (profile === 'languages') return languageDefinitions();
   if (profile === 'java') return javaDefinitions();
   if (profile === 'overload') return OVERLOAD;
-  if (profile === 'idle') return { idle_cpu_percent: ['CPU, % of a core', 'idle_cpu_percent'] };
   return { ...COMMON, ...BY_PROFILE[profile] };
 }
 

@@ -9,12 +9,6 @@ export interface EngineRatios {
   readonly cpu_us_per_op: number;
 }
 
-/** For watch-fanout the lag of events is what counts, not the latency of operations. */
-function p99Of(report: Report): number {
-  const fanOut = report['watch_fanout'] as { lag_ms: { p99: number } } | undefined;
-  return fanOut?.lag_ms.p99 ?? report.latency_ms.p99;
-}
-
 export function engineRatios(node: readonly Report[], uws: readonly Report[]): EngineRatios {
   const ratio = (metric: (report: Report) => number): number => {
     const ratios = node.map((report, at) => metric(uws[at] as Report) / metric(report));
@@ -24,7 +18,7 @@ export function engineRatios(node: readonly Report[], uws: readonly Report[]): E
   return {
     pairs: node.length,
     ops_per_second: ratio((report) => report.ops_per_second),
-    p99_ms: ratio(p99Of),
+    p99_ms: ratio((report) => report.latency_ms.p99),
     cpu_us_per_op: ratio((report) => report.cpu_us_per_op.total ?? 0),
   };
 }

@@ -17,7 +17,6 @@ import { httpBatchRound } from '../profiles/run-http.js';
 import { overloadRound } from '../profiles/run-overload.js';
 import { securityRound } from '../profiles/run-security.js';
 import { shardsRound } from '../profiles/run-shards.js';
-import { tenantsRound } from '../profiles/run-tenants.js';
 import { RUNNERS } from '../profiles/runs.js';
 import { References } from '../references/references.js';
 import { type Report, reportOf, rounded } from '../reports/report.js';
@@ -70,7 +69,6 @@ export async function runRound(
         java: javaRound,
         security: securityRound,
         shards: shardsRound,
-        tenants: tenantsRound,
         overload: overloadRound,
         'load-curve': curveRound,
         'http-batch': httpBatchRound,

@@ -126,20 +126,6 @@ t.test('connections reports CPU and memory of the leader', async (t) => {
   t.ok(Number(measures['busiest_over_bare_at_300']?.median) > 0);
 });
 
-for (const profile of ['fleet', 'http-fleet']) {
-  t.test(`${profile} compares the busiest thread with a bare server's`, async (t) => {
-    const nodes = profile === 'fleet' ? ONE_NODE : [];
-    const ran = bench('--profile', profile, '--connections', '5', ...nodes);
-    t.equal(ran.status, 0, ran.words);
-    const { measures, thread_cpu_us_per_op: own, bare, warm_up: warmUp } = ran.report as Summary;
-    const ratio = Number(own?.busiest) / Number((bare as Sample).thread_cpu_us_per_op?.busiest);
-    t.equal(measures['busiest_over_bare']?.median, ratio);
-    t.ok(Number(own?.busiest) < Number(own?.all));
-    t.strictSame(warmUp?.[0], { load: profile, seconds: 0.1 });
-    if (profile === 'http-fleet') t.match(ran.words, /^(HTTP ÷ etcd|\?\? etcd +SKIPPED)/m);
-  });
-}
-
 t.test('load-curve plots the latency at each rate', async (t) => {
   const page = path.join(directory, 'curve.html');
   const words = ['--profile', 'load-curve', '--nodes', '1', '--rates', '200,100'];
@@ -152,20 +138,29 @@ t.test('load-curve plots the latency at each rate', async (t) => {
 });
 
 t.test('with --json -, the standard output is the JSON report alone', async (t) => {
-  const words = ['--profile', 'idle', ...BRIEF, ...ONE_NODE, '--json', '-'];
+  const words = [
+    '--profile',
+    'connections',
+    '--connections',
+    '5',
+    ...BRIEF,
+    ...ONE_NODE,
+    '--json',
+    '-',
+  ];
   const ran = spawnSync(process.execPath, [compiledFile('loadtest/main.ts'), ...words], {
     encoding: 'utf8',
   });
   t.equal(ran.status, 0, ran.stderr);
-  t.strictSame(Object.keys((JSON.parse(ran.stdout) as Summary).measures), ['idle_cpu_percent']);
-  t.match(ran.stderr, 'CPU, % of a core');
+  t.ok((JSON.parse(ran.stdout) as Summary).measures['leader_mib_before']);
+  t.match(ran.stderr, 'leader memory before, MiB');
 });
 
 t.test('a running cluster of somebody else', async (t) => {
   const cluster = await Cluster.start({ nodes: 3, test: t, hasSteadyLeader: true });
 
   await t.test('what cannot be seen is null and said', async (t) => {
-    const words = ['--profile', 'latency', '--endpoints', cluster.endpointList];
+    const words = ['--connections', '1', '--inflight', '1', '--endpoints', cluster.endpointList];
     const ran = bench(...words);
     t.equal(ran.status, 0, ran.words);
     matchExactly(t, ran.report, { cluster: { nodes: 3 }, cpu_us_per_op: { leader: null } });
@@ -222,16 +217,6 @@ if (isFull) {
       t.match(ran.words, /ok statuses +autocannon counted 0/);
     },
   );
-
-  t.test('watchers in small: every event told to each of them, once, in order', async (t) => {
-    const words = ['--profile', 'watch-fanout', '--rate', '50'];
-    const ran = bench(...words, '--connections', '10');
-    checkOpenLoop(t, ran);
-    t.match(ran.words, /ok deliveries +\d+ told, 0 missing/);
-    const { deliveries, watchers } = ran.report['watch_fanout'] as Record<string, number>;
-    t.equal(watchers, 5_000);
-    t.ok(Number(deliveries) > 0, `${deliveries} deliveries`);
-  });
 
   t.test('snapshots in small: made by every node, started from, no lease lost', async (t) => {
     const ran = bench('--profile', 'snapshot', '--leases', '5000');

@@ -4,9 +4,9 @@ import type { Report } from '../../../loadtest/reports/report.js';
 import { engineRatios } from '../../../loadtest/rounds/engines.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 
-function reportOf(rate: number, more = {}): Report {
+function reportOf(rate: number): Report {
   const metrics = { latency_ms: { p99: 1_000 / rate }, cpu_us_per_op: { total: 10 } };
-  return { ops_per_second: rate, ...metrics, ...more } as unknown as Report;
+  return { ops_per_second: rate, ...metrics } as unknown as Report;
 }
 
 t.test('a ratio is the median over pairs of neighbouring runs', async (t) => {
@@ -16,13 +16,11 @@ t.test('a ratio is the median over pairs of neighbouring runs', async (t) => {
   ].map((rates) => rates.map((r) => reportOf(r)));
   const wanted = { pairs: 3, ops_per_second: 2, p99_ms: 0.5, cpu_us_per_op: 1 };
   t.strictSame(engineRatios(node!, uws!), wanted);
-  const lagging = (p99: number): Report[] => [reportOf(1, { watch_fanout: { lag_ms: { p99 } } })];
-  t.equal(engineRatios(lagging(10), lagging(30)).p99_ms, 3);
 });
 
 t.test('--http-engine is for the profiles that use HTTP', async (t) => {
-  const both = parseBench(['--profile', 'watch-fanout', '--http-engine', 'both']);
+  const both = parseBench(['--profile', 'http', '--http-engine', 'both']);
   matchExactly(t, both, { options: { httpEngine: 'both' } });
-  t.throws(() => parseBench(['--http-engine', 'uws']), /only for http, http-fleet and/);
+  t.throws(() => parseBench(['--http-engine', 'uws']), /only for the profile http/);
   t.throws(() => parseBench(['--profile', 'http', '--http-engine', 'x']), /node, uws or both/);
 });

@@ -40,15 +40,15 @@ t.test('options of the other loop kind and invalid numbers are refused', async (
     ['--profile', 'constructor'],
     ['--duration', 'Infinity'],
     ['--rounds', '0'],
-    ['--profile', 'burst', '--rate', 'half'],
-    ['--profile', 'idle', '--inflight', '4'],
-    ['--profile', 'idle', '--endpoints', '127.0.0.1:7401'],
+    ['--profile', 'interview', '--rate', 'half'],
+    ['--profile', 'connections', '--inflight', '4'],
+    ['--profile', 'connections', '--endpoints', '127.0.0.1:7401'],
     ['--profile', 'peers', '--against', 'HEAD'],
     ['--profile', 'open-loop', '--rate', 'half', '--against', 'HEAD'],
     ['--profile', 'http', '--http-engine', 'both', '--against', 'HEAD'],
     ['--systems', 'raw'],
     ['--slices'],
-    ['--slices', '--against', 'HEAD', '--profile', 'zipf'],
+    ['--slices', '--against', 'HEAD', '--profile', 'failover'],
     ['--slices', '--against', 'HEAD', '--duration', '6'],
     ['--build', 'HEAD'],
     ['--build', 'HEAD', '--profile', 'open-loop', '--against', 'HEAD'],
@@ -94,16 +94,16 @@ t.test('the earlier names of flags still work, and --against takes five rounds',
 });
 
 t.test('another build is given the flags of the load and no others', async (t) => {
-  const load = '--profile burst --duration 2 --connections 3 --rate 900 --snapshot-entries 50';
+  const load = '--profile interview --duration 2 --connections 3 --rate 900 --snapshot-entries 50';
   const options = optionsOf(`${load} --json a --keep b --against c --rounds 2 --io-threads 2`);
   t.equal(loadFlags(options).join(' '), load);
 });
 
 t.test('an HTTP load outlasts its stored results by default, or the report says so', async (t) => {
   const short = 'http --duration 5';
-  const lines = ['http', 'http-fleet', short, `${short} --setting resultRetentionMs=1000`];
+  const lines = ['http', short, `${short} --setting resultRetentionMs=1000`];
   const checks = lines.map((line) => retentionCheck(optionsOf(`--profile ${line}`)).isKept);
-  t.strictSame(checks, [true, true, null, true]);
+  t.strictSame(checks, [true, null, true]);
 });
 
 t.test('--systems chooses systems and numbers in flight', async (t) => {
