@@ -72,7 +72,7 @@ func (c *Client) acquireAs(
 		if c.isClosing.Load() { // Otherwise Close finds the claim, and aborts it.
 			return nil, ErrClosed
 		}
-		p := &pending{terms: t, claim: own, isBehind: isBehind, wake: make(chan struct{}, 1)}
+		p := &pending{terms: t, claim: own, isBehind: isBehind}
 		s, err := c.sessionFor(ctx, p)
 		if err != nil {
 			if !standby.goesOn(ctx, err, false) {
@@ -159,8 +159,8 @@ func (c *Client) sessionFor(ctx context.Context, p *pending) (*session, error) {
 func (s *session) attempt(ctx context.Context, p *pending) (*Lease, error) {
 	name := p.claim.names[0]
 	p.RequestID, p.SessionID = newKey(), s.id
-	l := &Lease{session: s, claim: p.claim, terms: p.terms, done: make(chan struct{})}
-	r := s.request("POST", "/v1/locks/"+segment(name)+"/acquire", "held", nil, &l.grant)
+	l := &Lease{session: s, claim: p.claim, terms: p.terms}
+	r := s.request("POST", "/v1/locks/{}/acquire", "held", nil, &l.grant)
 	p.since, r.subject = now(), name
 	r.key, r.waitUntil, r.priority = p.RequestID, p.since+fromMs(p.WaitMs), ordinary
 	if p.WaitMs == unlimitedWaitMs {

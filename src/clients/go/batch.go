@@ -21,8 +21,9 @@ import (
 type batch struct {
 	request
 	route   *route
-	at      int // This is the position of its endpoint in the route.
-	bytes   int // This is the sum of its items' itemBytes.
+	plain   *attempt // The calls share this as their attempt, and none changes it.
+	at      int      // This is the position of its endpoint in the route.
+	bytes   int      // This is the sum of its items' itemBytes.
 	results batchResults
 	// Read the request, the results and the fault only after done is closed.
 	done  chan struct{}
@@ -79,6 +80,7 @@ func (t *transport) gather(ctx context.Context, first *turn, route *route, at in
 		root = closing
 	}
 	shared, cancel := context.WithCancel(root)
+	b.plain = &attempt{route: route}
 	b.done, b.takenAt, b.callers, b.cancel = make(chan struct{}), now(), len(members), cancel
 	items := b.fill(members)
 	b.mu.Unlock()
@@ -91,11 +93,11 @@ func (t *transport) gather(ctx context.Context, first *turn, route *route, at in
 	go t.sendBatch(shared, b, members, items)
 }
 
-// fill makes the batch's request. It copies those of the calls, which may leave at any time.
+// fill makes the batch's request. It encodes the terms of the calls, which may leave afterwards.
 func (b *batch) fill(members []*turn) []batchItem {
 	first, items := members[0].request, make([]batchItem, len(members))
 	b.request = request{
-		method: "POST", path: batchPath, body: object{"requests": items}, answer: &b.results,
+		method: "POST", path: batchPath, answer: &b.results,
 		expects: "statuses", shard: first.shard, secret: first.secret,
 		credential: members[0].credential, attempt: &attempt{route: b.route},
 	}
@@ -108,6 +110,10 @@ func (b *batch) fill(members []*turn) []batchItem {
 		}
 		items[at] = itemOf(m.request, first.secret)
 		b.timeout = greater(b.timeout, m.timeoutAt(b.takenAt))
+	}
+	var err error
+	if b.encoded, err = encode(object{"requests": items}); err != nil {
+		panic("holdfast: an item has only texts and numbers: " + err.Error())
 	}
 	return items
 }
@@ -158,13 +164,16 @@ func (t *transport) outcome(
 	began = b.takenAt
 	b.mu.Unlock()
 	r.endpoint, r.sentAt = b.route.endpoints[b.at], began
-	r.attempt = &attempt{route: b.route}
+	r.attempt = b.plain
 	if !await(ctx, ctx, b.done, began+m.timeoutAt(began)) && b.leave() {
 		r.isInDoubt = true
 		return unansweredError(), began, false
 	}
 	defer t.lanes.resume(m.key(), -1)
-	r.header, r.peer, r.attempt.movesTo = b.header, b.peer, b.attempt.movesTo
+	r.header, r.peer = b.header, b.peer
+	if b.attempt.movesTo != "" {
+		r.attempt = &attempt{route: b.route, movesTo: b.attempt.movesTo}
+	}
 	if b.fault != nil {
 		r.isInDoubt = r.isInDoubt || b.isInDoubt
 		own := *b.fault

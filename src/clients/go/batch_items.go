@@ -19,7 +19,7 @@ type batchItem struct {
 
 type acquireItem struct {
 	Name string `json:"name"`
-	terms
+	*terms
 }
 
 type releaseItem struct {
@@ -53,7 +53,7 @@ func itemOf(r *request, batchSecret string) (item batchItem) {
 		has := func(kind releaseKind) bool { return r.query.Has(string(kind)) }
 		return batchItem{Release: &releaseItem{r.subject, has(unfinished), has(unused)}}
 	}
-	item.Acquire = &acquireItem{r.subject, *t}
+	item.Acquire = &acquireItem{r.subject, t}
 	if r.secret != batchSecret {
 		item.Secret = r.secret
 	}

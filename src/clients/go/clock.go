@@ -75,6 +75,22 @@ func awaitFor(ctx, other context.Context, ready <-chan struct{}, d time.Duration
 	return false
 }
 
+// sharedTimer serves the many short waits that begin together. Its user must have a mutex.
+type sharedTimer struct {
+	done  chan struct{}
+	setAt instant
+}
+
+// within returns a channel that is closed within d, and not much earlier if at is recent.
+func (t *sharedTimer) within(d time.Duration, at instant) <-chan struct{} {
+	if t.done == nil || at-t.setAt > d/4 {
+		done := make(chan struct{})
+		time.AfterFunc(d, func() { close(done) })
+		t.done, t.setAt = done, at
+	}
+	return t.done
+}
+
 // notify leaves a wake-up in a channel that has room for one.
 func notify(wake chan struct{}) {
 	select {

@@ -30,18 +30,20 @@ type request struct {
 	method, path     string
 	query            url.Values
 	body, answer     any
+	encoded          []byte // A batch has this in place of a body.
 	expects          string // The answer must have this JSON member, unless this is eventStream.
 	key              string // This is the request id in the body, or the session of its sequence.
 	sequence         int64
 	cancelsSequences bool
-	subject          string // This lock name or lease id is set if a batch can carry the request.
-	shard, secret    string
-	timeout          time.Duration // A timeout of 0 selects that of the Config.
-	waitUntil        instant
-	once             bool // With once, no node is tried twice.
-	isCheck          bool // It asks a node for its cluster, so it may go to any node.
-	priority         priority
-	onFirstSend      func(at instant) // This runs once, after the wait for the first lane.
+	// This lock name or lease id takes the place of {} in the path. A batch can carry the request.
+	subject       string
+	shard, secret string
+	timeout       time.Duration // A timeout of 0 selects that of the Config.
+	waitUntil     instant
+	once          bool // With once, no node is tried twice.
+	isCheck       bool // It asks a node for its cluster, so it may go to any node.
+	priority      priority
+	onFirstSend   func(at instant) // This runs once, after the wait for the first lane.
 	// This runs before each attempt, which may acknowledge so many single sequences.
 	onSend     func(isFirst bool, singles int)
 	onFault    func(endpoint string, fault *Error)
@@ -70,6 +72,13 @@ func (r *request) beforeSend(at instant, singles int) {
 	if r.onSend != nil {
 		r.onSend(isFirst, singles)
 	}
+}
+
+func (r *request) fullPath() string {
+	if r.subject == "" {
+		return r.path
+	}
+	return strings.Replace(r.path, "{}", segment(r.subject), 1)
 }
 
 // noteSent takes account of an attempt that may have reached a node.
@@ -238,15 +247,15 @@ func exchange(
 func roundTrip(
 	ctx context.Context, conn connection, token string, clusters []string, r *request,
 ) (*Error, error) {
-	var body bytes.Buffer
+	body := r.encoded
 	if r.body != nil {
-		encoder := json.NewEncoder(&body)
-		encoder.SetEscapeHTML(false)
-		if err := encoder.Encode(r.body); err != nil {
+		var err error
+		if body, err = encode(r.body); err != nil {
 			return nil, err
 		}
 	}
-	sent, err := http.NewRequestWithContext(ctx, r.method, conn.endpoint+r.path, &body)
+	target := conn.endpoint + r.fullPath()
+	sent, err := http.NewRequestWithContext(ctx, r.method, target, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
@@ -278,6 +287,14 @@ func roundTrip(
 	}
 	r.status = response.StatusCode
 	return r.readAnswer(response.StatusCode, text)
+}
+
+func encode(body any) ([]byte, error) {
+	var text bytes.Buffer
+	encoder := json.NewEncoder(&text)
+	encoder.SetEscapeHTML(false)
+	err := encoder.Encode(body)
+	return text.Bytes(), err
 }
 
 func readBody(response *http.Response) ([]byte, error) {

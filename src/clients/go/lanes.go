@@ -44,6 +44,7 @@ type lanes struct {
 	// as a renewal gets a lane beyond the limit, so it never waits behind batches.
 	busyAlone int
 	queues    map[laneKey]*laneQueues
+	near      sharedTimer
 }
 
 type laneKey struct {
@@ -134,16 +135,26 @@ func (l *lanes) limit() int { return lanesLeast + int(l.more.Load()) }
 // batchable request must first call take.
 func (l *lanes) enter(ctx, closed context.Context, own *turn, deadline instant) bool {
 	own.wake = make(chan struct{}, 1)
-	mayBeOverdue := own.isBatchable
 	l.mu.Lock()
 	l.queueLocked(own)
 	l.openLocked()
 	isOpen := own.isOpen
+	var overdue <-chan struct{}
+	if !isOpen && own.isBatchable && own.request.calledAt+nearTime < deadline {
+		overdue = l.near.within(nearTime, own.request.calledAt)
+	}
 	l.mu.Unlock()
 	if isOpen {
 		return true
-	} else if mayBeOverdue && own.request.calledAt+nearTime < deadline {
-		if awaitFor(ctx, closed, own.wake, nearTime) || l.onOverdue(own) {
+	} else if overdue != nil {
+		select {
+		case <-own.wake:
+			return true
+		case <-ctx.Done():
+		case <-closed.Done():
+		case <-overdue:
+		}
+		if l.onOverdue(own) {
 			return true
 		}
 	}

@@ -45,7 +45,6 @@ type Lease struct {
 	since    instant // The acquire returned the lease at this time.
 	terms    terms
 	grant    grant
-	done     chan struct{}
 	wasTaken atomic.Bool // The release has found that the cluster had ended the lease by force.
 	// A call of Release is under way, which a drain waits for.
 	isReleasing atomic.Bool
@@ -56,8 +55,9 @@ type Lease struct {
 	deadline   instant // The lease counts as lost from this time, which precedes its expiry.
 	expiresAt  int64   // The cluster ends the lease at this cluster time, in ms.
 	err        error
-	isFinished bool // The lease was released, and not by ReleaseUnfinished.
-	isKept     bool // Close has told the holder, which has not given the lease up yet.
+	done       chan struct{} // It is made when it is first asked for.
+	isFinished bool          // The lease was released, and not by ReleaseUnfinished.
+	isKept     bool          // Close has told the holder, which has not given the lease up yet.
 }
 
 // Token returns the fencing token. Pass it to the guard of whatever you write to.
@@ -102,7 +102,15 @@ func (l *Lease) Err() error {
 
 // Done returns a channel that is closed when the lease is lost or released.
 func (l *Lease) Done() <-chan struct{} {
-	_ = l.Err()
+	l.session.mu.Lock()
+	defer l.session.mu.Unlock()
+	hasEnded := l.checkLocked() != nil
+	if l.done == nil {
+		l.done = make(chan struct{})
+		if hasEnded {
+			close(l.done)
+		}
+	}
 	return l.done
 }
 
@@ -239,7 +247,9 @@ func (l *Lease) loseLocked(code, reason string) {
 func (l *Lease) endLocked(err error) {
 	if l.err == nil {
 		l.err = err
-		close(l.done)
+		if l.done != nil {
+			close(l.done)
+		}
 		l.session.client.claims.remove(l.claim)
 	}
 }

@@ -15,7 +15,7 @@ func (l *Lease) Context(parent context.Context) (context.Context, context.Cancel
 	ctx := &leaseContext{Context: inner, lease: l, cancel: cancel, parent: parent, outer: outer}
 	go func() {
 		select {
-		case <-l.done:
+		case <-l.Done():
 			ctx.refresh()
 		case <-inner.Done():
 		}

@@ -159,7 +159,7 @@ func (s *session) adoptOnlyLease(ctx context.Context, prefix string) (*Lease, er
 		row.Fencing = "best-effort"
 	}
 	l := &Lease{
-		session: s, grant: row.grant, done: make(chan struct{}), since: now(),
+		session: s, grant: row.grant, since: now(),
 		claim: &claim{names: row.Names, placed: make(chan struct{})},
 		terms: terms{
 			HoldMsMin: row.HoldMsMin, LockDelayMs: row.LockDelayMs, prefix: prefix,

@@ -23,10 +23,10 @@ type pending struct {
 	claim     *claim
 	isBehind  bool    // This client has an earlier claim to one of its names.
 	since     instant // The acquire was first sent at this time.
-	wake      chan struct{}
-	isRefused bool // The cluster has said that it will not be granted.
+	isRefused bool    // The cluster has said that it will not be granted.
 
 	// The session's mutex protects the following fields.
+	wake                  chan struct{} // It is made when the acquire is first queued.
 	number                number
 	isWithdrawn           bool // It is being cancelled under its present id.
 	isQueued, isAbandoned bool
@@ -143,6 +143,9 @@ func (s *session) wait(ctx context.Context, r *request, p *pending) error {
 	for until := greater(r.waitUntil, r.sentAt) + overdueTime; ; await(ctx, s.ctx, p.wake, until) {
 		s.mu.Lock()
 		p.isQueued = true
+		if p.wake == nil {
+			p.wake = make(chan struct{}, 1)
+		}
 		if !s.isFollowing {
 			s.isFollowing = true
 			s.client.spawn(s.follow)
