@@ -158,8 +158,8 @@ export const LOCK_PLANTS: readonly Plant[] = [
   {
     name: 'results: a cancel that comes too late says cancelled',
     file: 'core/locks/commands/cancel.ts',
-    find: 'const code = results.code[target] as number;',
-    replace: 'const code: number = OutcomeCode.Cancelled;',
+    find: 'outcome.cause = record.numbers[Field.Code]! | 0;',
+    replace: 'outcome.cause = OutcomeCode.Cancelled as number;',
   },
   {
     name: 'results: a caller is told what another term put at its index',

@@ -77,7 +77,7 @@ t.test(
     const log = new LockDriver();
     const names = ['a', 'a/', 'a/b', 'a//b', '/', '//', 'ä', 'a\u0308', '😀', 'x'.repeat(512)];
     names.push('x'.repeat(511));
-    const step = log.after(0, ...names.map((name) => acquire(name, `id ${name}`)));
+    const step = log.after(0, ...names.map((name, at) => acquire(name, `id ${at}`)));
     t.ok(step.outcomes.every(({ code }) => code === OutcomeCode.Ok));
     t.equal(grantsIn(step).length, names.length);
     const freed = log.after(0, release(answerAt(step, 1).token));
