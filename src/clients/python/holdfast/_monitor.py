@@ -117,6 +117,7 @@ class Monitor:
 
     def _tick(self) -> float:
         """Return when to look again, which is before any new attempt can be late."""
+        scope = self._scope  # After a close, what was read before it must start no ping.
         for probe in [each for each in self._probes.values() if each.peer.heard_at > each.began]:
             self._end(probe)
         for target, status in self._pings.answers():
@@ -125,7 +126,7 @@ class Monitor:
             self._sought.pop(route, None)
             targets = [self._peers.target(each) for each in route.endpoints]
             for target in [e for e in targets if e.node == leader and not e.is_silent] or targets:
-                self._pings.start(self._scope, target)
+                self._pings.start(scope, target)
         now, late, attempts = _clock.now(), dict[Peer, Attempt](), self._peers.attempts.copy()
         until = now + (POLL_S / 2 if self._peers.may_stray(now) else LATE_S)
         for attempt in attempts:
@@ -144,7 +145,7 @@ class Monitor:
         for probe in [each for each in self._probes.values() if each.peer not in late]:
             self._end(probe)
         if late:
-            self._probe(late, now)
+            self._probe(scope, late, now)
             return now + POLL_S / 2
         self._pings.close_spares({each.peer.target for each in attempts}, now - LINGER_S)
         return until
@@ -163,7 +164,7 @@ class Monitor:
         due = since + (LATE_S + self._jitter) * 2.0 ** min(doublings, 4) + peer.slack
         return max(due, peer.probed_at + max(NEXT_NODE_S, (peer.probed_at - since) / 4))
 
-    def _probe(self, late: dict[Peer, Attempt], now: float) -> None:
+    def _probe(self, scope: Scope, late: dict[Peer, Attempt], now: float) -> None:
         for peer, attempt in late.items():
             others_at = now + (LATE_S + self._jitter if attempt.is_idle else NEXT_NODE_S)
             probe = self._probes.setdefault(peer, Probe(peer, now, math.inf))
@@ -172,24 +173,24 @@ class Monitor:
             if now >= probe.ask_others_at:
                 peer.target.doubted_at = now
             if now >= probe.ping_at:
-                self._pings.start(self._scope, peer.target)
+                self._pings.start(scope, peer.target)
                 probe.ping_at = max(probe.ask_others_at, again_at)
         if asking := [each for each in self._probes.values() if now >= each.ask_others_at]:
             routes, probed = {late[e.peer].route for e in asking}, {each.target for each in late}
             targets = [each for route in routes for each in self._peers.targets(route)]
             others = [each for each in targets if not each.pings and each not in probed]
-            self._ask_others(asking[-1], others, now)
+            self._ask_others(scope, asking[-1], others, now)
 
-    def _ask_others(self, probe: Probe, others: list[Target], now: float) -> None:
+    def _ask_others(self, scope: Scope, probe: Probe, others: list[Target], now: float) -> None:
         """Poll the nodes that answer, in turn. Add others, because the first may be cut off too."""
         polled = [each for each in others if each.answered_at >= probe.began and not each.is_silent]
         rest = [each for each in others if each not in polled]
         pause = probe.peer.target.slowdown(now)
         if polled and now >= self._poll_at:
-            self._pings.start(self._scope, min(polled, key=probe.rank))
+            self._pings.start(scope, min(polled, key=probe.rank))
             self._poll_at = now + POLL_S + pause
         if rest and now >= self._dial_at + (NEXT_NODE_S if polled else 0):
-            self._pings.start(self._scope, min(rest, key=probe.rank))
+            self._pings.start(scope, min(rest, key=probe.rank))
             self._dial_at = now + NEXT_NODE_S + pause
 
     def _end(self, probe: Probe) -> None:

@@ -10,6 +10,7 @@ import threading
 import time
 import unittest
 import warnings
+import weakref
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from unittest import mock
 from urllib.parse import quote, unquote
@@ -144,7 +145,7 @@ class NodeTest(unittest.TestCase):
     """The client's clock runs on, and jumps when a test adds to `skipped`."""
 
     def setUp(self):
-        self.earlier_threads = set(threading.enumerate())
+        self.note_own_threads()
         real_now, self.skipped = _clock.now, 0
         self.enterContext(mock.patch.object(_clock, "now", lambda: real_now() + self.skipped))
         for limit in (
@@ -168,10 +169,21 @@ class NodeTest(unittest.TestCase):
         self.client = holdfast.Client(self.node.url, timeout=600)
         self.addCleanup(self.client.close, release_all=True)
 
+    def note_own_threads(self):
+        """The clients of earlier tests may still run, and start threads of their own."""
+        self.own_threads = own = weakref.WeakSet([threading.current_thread()])
+        create = threading.Thread.__init__
+
+        def create_and_note(thread, *arguments, **options):
+            create(thread, *arguments, **options)
+            if threading.current_thread() in own:
+                own.add(thread)
+
+        self.enterContext(mock.patch.object(threading.Thread, "__init__", create_and_note))
+
     def wait_for_threads(self):
-        """Ignore the threads of earlier tests, for which the clock has gone back by `skipped`."""
-        earlier = self.earlier_threads
-        wait_for(lambda: all(e.name != "holdfast" or e in earlier for e in threading.enumerate()))
+        own = self.own_threads
+        wait_for(lambda: not any(e.name == "holdfast" and e in own for e in threading.enumerate()))
 
     def hold_back(self, word):
         """Leave matching requests unanswered until the returned event is set."""

@@ -193,6 +193,26 @@ class SilentNodes(NodeTest):
         self.assertTrue(self.nodes[1].saw("DELETE /v1/sessions"))
         self.wait_for_threads()
 
+    def test_a_close_during_a_look_at_the_attempts_leaves_no_ping(self):
+        self.set_limit("pings.PING_S", HOUR_S)
+        self.connect(self.urls[:2])
+        monitor, closed = self.client._core.transport._monitor, threading.Event()
+        probe = monitor._probe
+
+        def close_first(*arguments):
+            if not closed.is_set():
+                self.client.close()
+                closed.set()
+            probe(*arguments)
+
+        self.enterContext(mock.patch.object(monitor, "_probe", close_first))
+        self.enterContext(mock.patch.object(self.client._core.sessions, "all", list))
+        self.silent = {1}
+        self.hasten()
+        self.assertRaises(holdfast.ClientClosed, self.client.get, "a")
+        closed.wait()
+        self.wait_for_threads()
+
     def test_a_slow_call_stays_with_a_node_that_answers_pings(self):
         self.connect((leader := self.nodes[0]).url)
         self.assertFalse(leader.saw("/readyz"))
