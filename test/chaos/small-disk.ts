@@ -23,7 +23,13 @@ export class SmallDisk {
   fill(leftBytes = LOG_FREE_BYTES_MIN / 2): void {
     const { bavail, bsize } = statfsSync(this.directory);
     const bytes = bavail * bsize - leftBytes;
-    if (bytes >= bsize) appendFileSync(this.filling, Buffer.alloc(bytes - (bytes % bsize), 1));
+    if (bytes < bsize) return;
+    try {
+      appendFileSync(this.filling, Buffer.alloc(bytes - (bytes % bsize), 1));
+    } catch (error) {
+      // The node has taken some of the room meanwhile, so the disk is full.
+      if (leftBytes > 0 || (error as NodeJS.ErrnoException).code !== 'ENOSPC') throw error;
+    }
   }
 
   empty(): void {
