@@ -1,0 +1,85 @@
+/** A shortened wait does not settle a call of an old node that came after it. */
+import t, { type Test } from 'tap';
+import type { LockMachine } from '../../../../src/core/locks/lock-machine.js';
+import { allowedHoldMs } from '../../../../src/core/locks/snapshot/restored-state.js';
+import { Commands } from '../../../../src/schema/commands.js';
+import { operationOf } from '../../../../src/wire/client/encode.js';
+import { LoneLeader, outcomeOf } from './lone-leader.js';
+
+const OLD_ID = '07'.repeat(16);
+const TTL_MS = 60_000;
+const SETTINGS = {
+  sessionTtlMsDefault: 5_000,
+  sessionTtlMsGreatest: 5_000,
+  leaseTtlMsGreatest: TTL_MS,
+};
+
+const machineOf = (node: LoneLeader): LockMachine => Reflect.get(node.replica, 'state').machine;
+const acquire = (node: LoneLeader) =>
+  outcomeOf(node.root.call(node.acquire('a', { ttlMs: TTL_MS })));
+
+function clusters(): { old: LoneLeader; node: LoneLeader; restart: () => void } {
+  const old = new LoneLeader(SETTINGS, undefined, null, 7);
+  const backup = machineOf(old);
+  const mark = { replaces: [OLD_ID], savedAt: 1, estimateMs: 0, tokenHash: '' };
+  const graceMs = allowedHoldMs(backup.settings);
+  const inputs = { unixSeconds: 2, ageSeconds: 1, revisionFloor: 0, graceMs, mark };
+  const restored = () => backup.restored(inputs, new Uint32Array(4).fill(0x01010101));
+  const [first, second] = [restored(), restored()];
+  const node = new LoneLeader();
+  const term = Reflect.get(node, 'term');
+  node.hasWallClock = true;
+  node.startFrom(first);
+  node.pass(1_000);
+  const restart = () =>
+    node.start(false, { index: second.appliedIndex, term, bytes: 1, machine: second });
+  return { old, node, restart };
+}
+
+function checkOneHolder(t: Test, old: LoneLeader, node: LoneLeader): void {
+  old.pass(15_000);
+  node.pass(15_000);
+  t.equal(acquire(old), 'LOCK_BUSY', 'the old lease lasts');
+  t.not(acquire(node), 'OK', 'so the new cluster grants nothing');
+}
+
+for (const laterMs of [200, 0]) {
+  t.test(`an old node calls ${laterMs} ms after the wait was shortened`, async (t) => {
+    const { old, node } = clusters();
+    node.change(Commands.ShortenGrace, { graceMs: 8_000 });
+    node.pass(laterMs);
+    t.equal(acquire(old), 'OK');
+    node.replica.predecessor.judge(OLD_ID);
+    checkOneHolder(t, old, node);
+  });
+}
+
+t.test('an old node calls a member that has not applied the shortened wait yet', async (t) => {
+  const { old, node, restart } = clusters();
+  node.change(Commands.ShortenGrace, { graceMs: 8_000 });
+  node.pass(2_000);
+  restart();
+  node.replica.runTimers();
+  t.ok(machineOf(node).grantsFrom - machineOf(node).now > TTL_MS, 'the log is not applied');
+  t.equal(acquire(old), 'OK');
+  node.replica.predecessor.judge(OLD_ID);
+  node.lead();
+  checkOneHolder(t, old, node);
+});
+
+t.test('a retry of the request that shortened the wait settles no later call', async (t) => {
+  const { old, node } = clusters();
+  const fields = { actor: 'test', reason: 'a test', graceMs: 0 };
+  const shorten = operationOf(Commands.ShortenGrace, fields, { request: 'shorten' });
+  t.equal(outcomeOf(node.root.call(shorten)), 'OK');
+  node.pass(1_000);
+  t.equal(acquire(old), 'OK');
+  // A follower that is cut off hears the old node now, and reports that four seconds later.
+  old.pass(4_000);
+  node.pass(4_000);
+  node.replica.predecessor.onUnloggedCall(4_000);
+  t.equal(outcomeOf(node.root.call(shorten)), 'OK');
+  node.pass(100);
+  node.replica.predecessor.onUnloggedCall(4_100);
+  checkOneHolder(t, old, node);
+});
