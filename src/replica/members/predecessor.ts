@@ -26,6 +26,8 @@ export class Predecessor {
   isCallUnlogged = false;
   /** The leader's last entry that begins the grace period again. */
   restartIndex = 0;
+  /** The leader's last entry that may shorten it. Until then, the log covers no call. */
+  shortenIndex = 0;
   /** False until the first call or report, so that the hot path reads no clock. */
   private hasCalled = false;
   private readonly startedMs: number;
@@ -36,7 +38,6 @@ export class Predecessor {
   private settledMs = Number.NEGATIVE_INFINITY;
   /** A lease that the old nodes have granted until their last call may last until then. */
   private oldLeasesEndMs = 0;
-  private grantsFrom = 0;
   /** By the caller's cluster id. */
   private readonly shardCalledMs = new Map<string, number>();
   /** By node id, of the members whose last report had a caller. */
@@ -161,21 +162,13 @@ export class Predecessor {
     return Math.ceil(Math.max(0, this.oldLeasesEndMs - this.nowMs));
   }
 
-  /** The operator states that no old lease lasts longer than this. */
+  /**
+   * The operator states that no old lease lasts longer than this. Only the leader hears that. A
+   * follower cannot tell which calls it settles, so it keeps and reports those that are not logged.
+   */
   shortenWait(msLeft: number): void {
     this.settledMs = this.oldCallMs + AGE_JITTER_MS;
-    this.limitWait(msLeft);
-  }
-
-  private limitWait(msLeft: number): void {
     this.oldLeasesEndMs = Math.min(this.oldLeasesEndMs, this.nowMs + msLeft);
-  }
-
-  /** A follower learns of that statement from the grace period, but not which calls it settles. */
-  onTick(): void {
-    const { grantsFrom, now } = this.machine();
-    if (Math.max(grantsFrom, now) < this.grantsFrom) this.limitWait(grantsFrom - now);
-    this.grantsFrom = grantsFrom;
   }
 
   /** For the status. Empty unless this cluster was restored. */

@@ -6,6 +6,7 @@
  *   shortened nor running. So no waiter is granted at its end either.
  * - After the last call of an old node, the whole wait begins again. From level 13 that is in the
  *   log, so it survives a restart and a change of leader.
+ * - A shortened wait settles only the calls that the leader knew of when it admitted the request.
  * - From level 13, the revision counter jumps once more before the first grant (I2). Old nodes may
  *   have had an election, and so a jump, after this cluster's own.
  */
@@ -48,6 +49,7 @@ function jump(state: ReadContext): void {
 
 function ageMsOf(state: ReadContext): number {
   const { freshness, appliedIndex, options, clusterClock, machine } = state;
+  if (appliedIndex < state.predecessor.shortenIndex) return Number.POSITIVE_INFINITY;
   if (isServing(state)) return Math.max(0, clusterClock.nowMs - machine.now);
   return freshness.ageMs(appliedIndex, options.clock.nowUs());
 }
@@ -65,7 +67,6 @@ function logOldCall(state: ReadContext): void {
 /** Call it on each tick. */
 export function followRestore(state: ReadContext): void {
   const { machine, predecessor, clusterClock } = state;
-  predecessor.onTick();
   if (machine.featureLevel >= FEATURE_LEVEL_RESTART_GRACE) predecessor.reviewLog(ageMsOf(state));
   const leftMs = machine.grantsFrom - machine.now;
   const isTooShort = predecessor.caller !== Caller.None || leftMs < predecessor.waitMsLeft;
@@ -96,9 +97,11 @@ export function refuseAfterRestore(
   const waiting = isAcquire && predecessor.waitMsLeft > 0 ? WAIT_TEXT : '';
   const text = CALLER_TEXTS[predecessor.caller] || closed || waiting;
   if (text === '' || isDecided(state, command)) {
-    if (!isAcquire && text === '') predecessor.shortenWait(command.graceMs);
+    const shortens = !isAcquire && !isDecided(state, command);
+    if (shortens) predecessor.shortenWait(command.graceMs);
     if (!isAcquire && machine.grantsFrom > 0) jump(state);
     else followRestore(state);
+    if (shortens) predecessor.shortenIndex = state.raft.lastIndex + 1;
     return false;
   }
   if (isAcquire) replyRefusal(state, connection, correlation, ErrorCode.Overloaded, text, RETRY_MS);

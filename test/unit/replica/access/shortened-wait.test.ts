@@ -3,6 +3,7 @@ import t, { type Test } from 'tap';
 import type { LockMachine } from '../../../../src/core/locks/lock-machine.js';
 import { allowedHoldMs } from '../../../../src/core/locks/snapshot/restored-state.js';
 import { Commands } from '../../../../src/schema/commands.js';
+import { Caller } from '../../../../src/views/restore-status.js';
 import { operationOf } from '../../../../src/wire/client/encode.js';
 import { LoneLeader, outcomeOf } from './lone-leader.js';
 
@@ -81,5 +82,23 @@ t.test('a retry of the request that shortened the wait settles no later call', a
   t.equal(outcomeOf(node.root.call(shorten)), 'OK');
   node.pass(100);
   node.replica.predecessor.onUnloggedCall(4_100);
+  checkOneHolder(t, old, node);
+});
+
+t.test('an old node calls while the entry that shortens the wait is not applied', async (t) => {
+  const { old, node } = clusters();
+  const { predecessor } = node.replica;
+  predecessor.judge(OLD_ID);
+  while (predecessor.caller !== Caller.None) node.pass(10);
+  // The clock has stood still, so the applied state has nearly the whole wait. The disk is slow.
+  const fields = { actor: 'test', reason: 'a test', graceMs: 1_000 };
+  node.root.send([operationOf(Commands.ShortenGrace, fields, { request: 'shorten' })]);
+  t.equal(acquire(old), 'OK');
+  predecessor.judge(OLD_ID);
+  for (let tick = 0; tick < 40; tick += 1) {
+    node.nowUs += 10_000;
+    node.replica.runTimers();
+    node.replica.turn();
+  }
   checkOneHolder(t, old, node);
 });
