@@ -2,6 +2,7 @@
 import t, { type Test } from 'tap';
 import type { LockMachine } from '../../../../src/core/locks/lock-machine.js';
 import { allowedHoldMs } from '../../../../src/core/locks/snapshot/restored-state.js';
+import { followRestore } from '../../../../src/replica/write/after-restore.js';
 import { Commands } from '../../../../src/schema/commands.js';
 import { Caller } from '../../../../src/views/restore-status.js';
 import { operationOf } from '../../../../src/wire/client/encode.js';
@@ -101,4 +102,68 @@ t.test('an old node calls while the entry that shortens the wait is not applied'
     node.replica.turn();
   }
   checkOneHolder(t, old, node);
+});
+
+t.test('an old node calls a follower that has the shortened wait uncommitted', async (t) => {
+  const { old, node, restart } = clusters();
+  node.change(Commands.ShortenGrace, { graceMs: 8_000 });
+  restart();
+  const state = Reflect.get(node.replica, 'state');
+  t.equal(acquire(old), 'OK');
+  node.replica.predecessor.judge(OLD_ID);
+  // The last heartbeat of the leader, which fails before it replicates anything more.
+  node.nowUs += 50_000;
+  state.freshness.onCommitted(state.raft.term, state.appliedIndex, state.appliedIndex, node.nowUs);
+  followRestore(state);
+  node.lead();
+  checkOneHolder(t, old, node);
+});
+
+/** Lets time pass while no write becomes durable. */
+function stall(node: LoneLeader, ms: number): void {
+  for (let left = ms; left > 0; left -= 10) {
+    node.nowUs += 10_000;
+    node.replica.runTimers();
+    node.replica.turn();
+  }
+}
+
+t.test('a retry of a shortening that is not applied yet settles no later call', async (t) => {
+  const { old, node } = clusters();
+  const { predecessor } = node.replica;
+  const fields = { actor: 'test', reason: 'a test', graceMs: 0 };
+  const shorten = operationOf(Commands.ShortenGrace, fields, { request: 'shorten' });
+  predecessor.judge(OLD_ID);
+  stall(node, 3_100);
+  node.root.send([shorten]);
+  stall(node, 100);
+  t.equal(acquire(old), 'OK');
+  predecessor.judge(OLD_ID);
+  stall(node, 3_100);
+  old.pass(3_100);
+  t.equal(outcomeOf(node.root.call(shorten)), 'OK');
+  checkOneHolder(t, old, node);
+});
+
+t.test('a call behind an unapplied restart and a shortening holds a waiter back', async (t) => {
+  const { old, node } = clusters();
+  const { predecessor } = node.replica;
+  const waiter = node.root.send([node.acquire('a', { ttlMs: TTL_MS, waitMs: 50_000 })]);
+  node.pass(100);
+  t.equal(outcomeOf(node.root.replies.get(waiter)!), 'QUEUED');
+  predecessor.judge(OLD_ID);
+  stall(node, 3_100);
+  const fields = { actor: 'test', reason: 'a test', graceMs: 500 };
+  node.root.send([operationOf(Commands.ShortenGrace, fields, { request: 'shorten' })]);
+  stall(node, 10);
+  t.equal(acquire(old), 'OK');
+  predecessor.judge(OLD_ID);
+  stall(node, 4_000);
+  node.root.send([operationOf(Commands.SessionOpen, {}, { request: 'any write' })]);
+  stall(node, 10);
+  node.pass(1_000);
+  old.pass(5_010);
+  t.equal(acquire(old), 'LOCK_BUSY', 'the old lease lasts');
+  const reply = node.root.replies.get(waiter);
+  t.not(reply && outcomeOf(reply), 'OK', 'so the waiter is not granted');
 });
