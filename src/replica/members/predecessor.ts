@@ -22,7 +22,7 @@ const AGE_JITTER_MS = 1_000;
 export class Predecessor {
   /** True from the time that grants are held back until the counter has jumped again. */
   owesJump = false;
-  /** True while a restart would forget a call. A follower reports its age until then. */
+  /** True while a restart might forget a call. A follower cannot tell, and reports its age. */
   isCallUnlogged = false;
   /** The leader's last entry that begins the grace period again. */
   restartIndex = 0;
@@ -94,7 +94,7 @@ export class Predecessor {
     return this.isCallUnlogged ? Math.max(1, Math.floor(this.nowMs - this.oldCallMs)) : 0;
   }
 
-  /** A member that is behind repeats this long after the call was logged, or its wait shortened. */
+  /** A member repeats this also after the call was logged, or its wait shortened. */
   onUnloggedCall(ageMs: number): void {
     const calledMs = this.nowMs - ageMs;
     const isSettled = calledMs < this.settledMs || this.machine().hasGrantedSinceRestore;
@@ -164,7 +164,7 @@ export class Predecessor {
 
   /**
    * The operator states that no old lease lasts longer than this. Only the leader hears that. A
-   * follower cannot tell which calls it settles, so it keeps and reports those that are not logged.
+   * follower cannot tell which calls it settles, so it keeps and reports them all.
    */
   shortenWait(msLeft: number): void {
     this.settledMs = this.oldCallMs + AGE_JITTER_MS;

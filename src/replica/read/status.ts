@@ -76,7 +76,7 @@ function readCounters(state: ReadContext): { [name: string]: number } {
     ...impairmentCounters(state),
     stuck: Number(raft.role === Role.Leader && isStuck(state)),
     disks_short: state.freeSpace.isShort ? 1 : 0,
-    grace_ms_left: Math.max(state.predecessor.waitMsLeft, machine.grantsFrom - machine.now),
+    grace_ms_left: graceMsLeft(state),
     ...state.predecessor.counters(),
     snapshot_index: state.compaction.snapshotIndex,
     log_base_index: raft.baseIndex,
@@ -101,4 +101,10 @@ function readCounters(state: ReadContext): { [name: string]: number } {
     }
   }
   return gauges;
+}
+
+/** A follower keeps a wait for old nodes also after the leader has shortened it. */
+function graceMsLeft(state: ReadContext): number {
+  const { grantsFrom, now } = state.machine;
+  return Math.max(isServing(state) ? state.predecessor.waitMsLeft : 0, grantsFrom - now);
 }

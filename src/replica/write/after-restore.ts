@@ -29,6 +29,7 @@ import type { ReadContext } from '../read/context.js';
 const RETRY_MS = 1_000;
 const WAIT_TEXT =
   'old nodes have run after the restore, so the grace period has begun again; see holdfast status';
+const SHORTENING_TEXT = 'an earlier request to shorten the grace period is not decided yet';
 /** Waiters are granted as the grace period ends, so the jump comes this much earlier. */
 const JUMP_AHEAD_MS = 2_000;
 
@@ -47,11 +48,18 @@ function jump(state: ReadContext): void {
   if (loggedLevel >= FEATURE_LEVEL_JUMP) proposeLevel(state, loggedLevel, clockFloor(state).floor);
 }
 
-function ageMsOf(state: ReadContext): number {
-  const { freshness, appliedIndex, options, clusterClock, machine } = state;
-  if (appliedIndex < state.predecessor.shortenIndex) return Number.POSITIVE_INFINITY;
-  if (isServing(state)) return Math.max(0, clusterClock.nowMs - machine.now);
-  return freshness.ageMs(appliedIndex, options.clock.nowUs());
+/** True from the admission of a request to shorten the grace period until it is applied. */
+function isShortening({ predecessor, appliedIndex, raft, open }: ReadContext): boolean {
+  return appliedIndex < Math.min(predecessor.shortenIndex, raft.lastIndex + Math.sign(open.count));
+}
+
+/** Only the leader knows that no shortening is under way, so only its log can cover a call. */
+function reviewLog(state: ReadContext): void {
+  const { predecessor, clusterClock, machine } = state;
+  if (machine.featureLevel < FEATURE_LEVEL_RESTART_GRACE) return;
+  const isSure = isServing(state) && !isShortening(state);
+  const ageMs = Math.max(0, clusterClock.nowMs - machine.now);
+  predecessor.reviewLog(isSure ? ageMs : Number.POSITIVE_INFINITY);
 }
 
 /** The clock stands still during the calls, so one or two entries are enough for all of them. */
@@ -67,7 +75,7 @@ function logOldCall(state: ReadContext): void {
 /** Call it on each tick. */
 export function followRestore(state: ReadContext): void {
   const { machine, predecessor, clusterClock } = state;
-  if (machine.featureLevel >= FEATURE_LEVEL_RESTART_GRACE) predecessor.reviewLog(ageMsOf(state));
+  reviewLog(state);
   const leftMs = machine.grantsFrom - machine.now;
   const isTooShort = predecessor.caller !== Caller.None || leftMs < predecessor.waitMsLeft;
   clusterClock.isStopped = leftMs > 0 && isTooShort;
@@ -82,8 +90,8 @@ export function followRestore(state: ReadContext): void {
 }
 
 /**
- * Replies and returns true if the command may not be logged. A decided retry always may. It can
- * close the open batch.
+ * Replies and returns true if the command may not be logged. A decided retry may, unless a
+ * shortening is under way. It can close the open batch.
  */
 export function refuseAfterRestore(
   state: ReadContext,
@@ -93,6 +101,12 @@ export function refuseAfterRestore(
   const { command, predecessor, access, machine } = state;
   const isAcquire = command.kind === CommandKind.Acquire;
   if (!isAcquire && command.kind !== CommandKind.ShortenGrace) return false;
+  if (!isAcquire && isShortening(state)) {
+    // This may be its retry, which must not settle the calls that have come since.
+    replyRefusal(state, connection, correlation, ErrorCode.Overloaded, SHORTENING_TEXT, RETRY_MS);
+    return true;
+  }
+  reviewLog(state);
   const closed = isAcquire && access.identities.firstTrusted > 0 ? CLOSED_TEXT : '';
   const waiting = isAcquire && predecessor.waitMsLeft > 0 ? WAIT_TEXT : '';
   const text = CALLER_TEXTS[predecessor.caller] || closed || waiting;
@@ -101,7 +115,11 @@ export function refuseAfterRestore(
     if (shortens) predecessor.shortenWait(command.graceMs);
     if (!isAcquire && machine.grantsFrom > 0) jump(state);
     else followRestore(state);
-    if (shortens) predecessor.shortenIndex = state.raft.lastIndex + 1;
+    if (shortens) {
+      predecessor.shortenIndex = state.raft.lastIndex + 1;
+      // An earlier entry that begins the period again is undone, so a later call needs its own.
+      predecessor.restartIndex = 0;
+    }
     return false;
   }
   if (isAcquire) replyRefusal(state, connection, correlation, ErrorCode.Overloaded, text, RETRY_MS);

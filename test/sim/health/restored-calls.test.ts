@@ -60,19 +60,28 @@ for (const isCut of [false, true]) {
   });
 }
 
-t.test('a wait that was ended stays ended under the next leader', async (t) => {
-  const held: string[] = [];
+t.test('a wait that was ended stays ended, and a new leader needs one more word', async (t) => {
   for (let seed = 1; seed <= 10; seed += 1) {
     const { cluster, pass, send, acquire, leader, follower } = restored(t, seed);
+    const fields = { graceMs: 0, actor: 'test', reason: 'a test' };
+    const shorten = (request: string) =>
+      send(operationOf(Commands.ShortenGrace, fields, { request }));
+    const waits = () => cluster.nodes.map((n) => n.replica!.status().counters['grace_ms_left']);
+    const lead = (node: typeof leader) => {
+      cluster.serving()!.parts!.raft.transfer(node.nodeId);
+      pass(2);
+    };
     for (const node of cluster.nodes) node.replica!.predecessor.judge(OLD_ID);
     pass(5);
-    const fields = { graceMs: 0, actor: 'test', reason: 'a test' };
-    t.equal(send(operationOf(Commands.ShortenGrace, fields, { request: 's' })), 'OK');
+    t.equal(shorten('first'), 'OK');
     pass(2);
-    leader.parts!.raft.transfer(follower.nodeId);
-    pass(2);
-    const [code, { waitMsLeft }] = [acquire(), cluster.serving()!.replica!.predecessor];
-    if (code !== 'OK') held.push(`seed ${seed}: ${code} for ${waitMsLeft} ms`);
+    t.strictSame(waits(), [0, 0, 0], 'the reports of the followers begin no wait');
+    // It cannot know that the operator had heard of the call that it got.
+    lead(follower);
+    t.equal(acquire(), 'LOCK_BUSY');
+    t.equal(shorten('second'), 'OK');
+    t.equal(acquire(), 'OK');
+    lead(leader);
+    t.equal(acquire(), 'OK', 'after the first grant, no call is remembered');
   }
-  t.strictSame(held, []);
 });

@@ -141,6 +141,7 @@ t.test('a retry of a shortening that is not applied yet settles no later call', 
   predecessor.judge(OLD_ID);
   stall(node, 3_100);
   old.pass(3_100);
+  t.equal(outcomeOf(node.root.call(shorten)), 'OVERLOADED');
   t.equal(outcomeOf(node.root.call(shorten)), 'OK');
   checkOneHolder(t, old, node);
 });
