@@ -85,3 +85,41 @@ t.test('a wait that was ended stays ended, and a new leader needs one more word'
     t.equal(acquire(), 'OK', 'after the first grant, no call is remembered');
   }
 });
+
+t.test('a call to a leader that has been deposed and does not know it yet', async (t) => {
+  const { cluster, pass, acquire, leader } = restored(t);
+  const { predecessor } = leader.replica!;
+  // The clock stands still after this call, so the leader's state has the whole period.
+  predecessor.judge(OLD_ID);
+  pass(1);
+  cluster.pause(leader);
+  for (const { nodeId } of cluster.nodes.filter((n) => n !== leader)) {
+    cluster.network.cutLink(nodeId, leader.nodeId);
+    cluster.network.cutLink(leader.nodeId, nodeId);
+  }
+  pass(4);
+  const next = cluster.nodes.find((n) => n !== leader && n.replica!.isServing)!;
+  const client = new SimClient(cluster, 1);
+  client.connect(next);
+  const fields = { graceMs: 10_000, actor: 'test', reason: 'a test' };
+  const asked = client.send(operationOf(Commands.ShortenGrace, fields, { request: 's' }));
+  pass(0.5);
+  t.equal(codeName(client.replyTo(asked)![1]), 'OK');
+  t.equal(predecessor.judge(OLD_ID), PeerVerdict.BeingReplaced);
+  cluster.resume(leader);
+  pass(4);
+  cluster.network.heal();
+  pass(8);
+  t.not(acquire(), 'OK', 'an old lease of 30 s may be 12 s old');
+});
+
+t.test('a late report holds grants back no longer than the period after the call', async (t) => {
+  const { cluster, pass, acquire, leader, follower } = restored(t);
+  pass(5);
+  cluster.network.cutLink(follower.nodeId, leader.nodeId);
+  t.equal(follower.replica!.predecessor.judge(OLD_ID), PeerVerdict.BeingReplaced);
+  pass(50);
+  cluster.network.heal();
+  pass(25);
+  t.equal(acquire(), 'OK', 'the period is 60 s, and the old nodes have been silent for 75 s');
+});

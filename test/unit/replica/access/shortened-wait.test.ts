@@ -168,3 +168,28 @@ t.test('a call behind an unapplied restart and a shortening holds a waiter back'
   const reply = node.root.replies.get(waiter);
   t.not(reply && outcomeOf(reply), 'OK', 'so the waiter is not granted');
 });
+
+t.test('a new leader that does not serve yet holds a waiter back for its own call', async (t) => {
+  const { old, node, restart } = clusters();
+  const waiter = node.root.send([node.acquire('a', { ttlMs: TTL_MS, waitMs: 50_000 })]);
+  node.pass(100);
+  t.equal(outcomeOf(node.root.replies.get(waiter)!), 'QUEUED');
+  node.change(Commands.ShortenGrace, { graceMs: 500 });
+  restart();
+  t.equal(acquire(old), 'OK');
+  node.replica.predecessor.judge(OLD_ID);
+  stall(node, 3_100);
+  const { raft } = Reflect.get(node.replica, 'state');
+  while (!raft.isProposing) {
+    node.step();
+    stall(node, 10);
+  }
+  // The first entry of the term is slow to commit, so the applied state has the whole period.
+  stall(node, 1_500);
+  t.notOk(node.replica.isServing);
+  t.notOk(machineOf(node).hasGrantedSinceRestore);
+  node.pass(1_000);
+  old.pass(7_000);
+  t.equal(acquire(old), 'LOCK_BUSY', 'the old lease lasts');
+  t.notOk(machineOf(node).hasGrantedSinceRestore, 'so the waiter is not granted');
+});
