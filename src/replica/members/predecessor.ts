@@ -38,6 +38,8 @@ export class Predecessor {
   private settledMs = Number.NEGATIVE_INFINITY;
   /** A lease that the old nodes have granted until their last call may last until then. */
   private oldLeasesEndMs = 0;
+  /** True while the replicated grace period lasts until then. It can become false again. */
+  private isCovered = false;
   /** By the caller's cluster id. */
   private readonly shardCalledMs = new Map<string, number>();
   /** By node id, of the members whose last report had a caller. */
@@ -139,22 +141,28 @@ export class Predecessor {
   }
 
   private noteOldLeases(calledMs = this.nowMs): void {
+    this.isCovered &&= calledMs <= this.oldCallMs;
     this.oldCallMs = Math.max(this.oldCallMs, calledMs);
     this.oldLeasesEndMs = Math.max(this.oldLeasesEndMs, calledMs + this.machine().fullGraceMs);
   }
 
   /**
-   * Compares the replicated grace period with this node's own wait, and drops the wait once the log
-   * covers it. The state may be `ageMs` old, and cluster time runs no faster than real time.
+   * Compares the replicated grace period with this node's own wait. The state may be `ageMs` old,
+   * and cluster time runs no faster than real time. No call is forgotten for being covered, because
+   * this node may have been deposed, and its successor may have shortened the period.
    */
   reviewLog(ageMs: number): void {
     const { grantsFrom, now } = this.machine();
-    this.isCallUnlogged = this.waitMsLeft > Math.max(0, grantsFrom - now - ageMs);
-    if (!this.isCallUnlogged) this.oldLeasesEndMs = 0;
+    this.isCallUnlogged = this.ownMsLeft > Math.max(0, grantsFrom - now - ageMs);
+    this.isCovered = !this.isCallUnlogged;
   }
 
-  /** What is left of the wait that the last call of an old node has begun. */
+  /** What is left of the wait that the last call of an old node has begun, unless it is logged. */
   get waitMsLeft(): number {
+    return this.isCovered ? 0 : this.ownMsLeft;
+  }
+
+  private get ownMsLeft(): number {
     if (this.oldLeasesEndMs === 0) return 0;
     if (this.oldLeasesEndMs <= this.nowMs || this.machine().hasGrantedSinceRestore) {
       this.oldLeasesEndMs = 0;
@@ -168,7 +176,7 @@ export class Predecessor {
    */
   shortenWait(msLeft: number): void {
     this.settledMs = this.oldCallMs + AGE_JITTER_MS;
-    this.oldLeasesEndMs = Math.min(this.oldLeasesEndMs, this.nowMs + msLeft);
+    this.oldLeasesEndMs = this.isCovered ? 0 : Math.min(this.oldLeasesEndMs, this.nowMs + msLeft);
   }
 
   /** For the status. Empty unless this cluster was restored. */

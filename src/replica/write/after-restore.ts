@@ -78,7 +78,8 @@ export function followRestore(state: ReadContext): void {
   reviewLog(state);
   const leftMs = machine.grantsFrom - machine.now;
   const isTooShort = predecessor.caller !== Caller.None || leftMs < predecessor.waitMsLeft;
-  clusterClock.isStopped = leftMs > 0 && isTooShort;
+  // The applied state of a new leader may lack a shortening that is in its log.
+  clusterClock.isStopped = leftMs > 0 && (isTooShort || predecessor.isCallUnlogged);
   if (predecessor.isCallUnlogged) logOldCall(state);
   const isInGrace = leftMs > JUMP_AHEAD_MS;
   if (isInGrace || isHeldBack(state)) predecessor.owesJump = restoreOf(machine) !== undefined;

@@ -113,7 +113,7 @@ t.test('a call to a leader that has been deposed and does not know it yet', asyn
   t.not(acquire(), 'OK', 'an old lease of 30 s may be 12 s old');
 });
 
-t.test('a late report holds grants back no longer than the period after the call', async (t) => {
+t.test('a late report begins the whole period again, which then ends by itself', async (t) => {
   const { cluster, pass, acquire, leader, follower } = restored(t);
   pass(5);
   cluster.network.cutLink(follower.nodeId, leader.nodeId);
@@ -121,5 +121,7 @@ t.test('a late report holds grants back no longer than the period after the call
   pass(50);
   cluster.network.heal();
   pass(25);
-  t.equal(acquire(), 'OK', 'the period is 60 s, and the old nodes have been silent for 75 s');
+  t.equal(acquire(), 'LOCK_BUSY', 'the period of 60 s counts from the report');
+  pass(45);
+  t.equal(acquire(), 'OK');
 });
