@@ -1,14 +1,15 @@
 // Reads the answers to batches and acquires in one pass, which encoding/json needs four for.
 //
 // Invariant: if a text is accepted here, encoding/json accepts it too and gives the same result.
-// Only plain JSON is accepted: it has no spaces, escapes, fractions, nulls or characters beyond
-// ASCII. For example, the grant of the lock "café" is not plain, so encoding/json reads it.
+// Only plain JSON is accepted: it has no spaces, escapes, fractions or nulls. For example, the
+// grant of a lock whose name has a quote is not plain, so encoding/json reads it.
 
 package holdfast
 
 import (
 	"bytes"
 	"encoding/json"
+	"unicode/utf8"
 )
 
 const (
@@ -150,18 +151,19 @@ func (p *plainText) quoted(isKey bool) ([]byte, bool) {
 			p.at += length + 1
 			return rest[:length], true
 		}
-		// encoding/json ignores the case of a key.
-		if c < ' ' || c > '~' || c == '\\' || (isKey && 'A' <= c && c <= 'Z') {
+		// encoding/json ignores the case of a key, also beyond ASCII.
+		if c < ' ' || c == '\\' || (isKey && (c > '~' || ('A' <= c && c <= 'Z'))) {
 			break
 		}
 	}
 	return nil, false
 }
 
+// string leaves invalid UTF-8 to encoding/json, which replaces it.
 func (p *plainText) string(value *string) bool {
 	text, ok := p.quoted(false)
 	*value = string(text)
-	return ok
+	return ok && utf8.Valid(text)
 }
 
 func (p *plainText) number(value *int64) bool {

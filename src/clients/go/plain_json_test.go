@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	nodesGrant = `{"name":"a","lease_id":"1e531afe988721533cbe19567c82af09","revision":9,` +
+	nodesGrant = `{"name":"é東京","lease_id":"1e531afe988721533cbe19567c82af09","revision":9,` +
 		`"fencing_token":513191,"expires_at":84839,"ttl_ms":1000,"hold_ms_max":7,` +
-		`"fencing":"required","mode":"shared","names":["a","b/c"],"cluster_time":83839,` +
+		`"fencing":"required","mode":"shared","names":["é東京","b/c"],"cluster_time":83839,` +
 		`"replay":true,"request_id":"e5dc88c2","held":true}`
 	nodesBatch = `{"results":[` + nodesGrant + `,{"released":true},` +
 		`{"error":{"code":"LOCK_BUSY","holders":[]}}],"statuses":[200,200,409]}`
@@ -20,7 +20,7 @@ const (
 
 var jsonPieces = strings.Fields(`" \ \" \u0061 , : { } [ ] 0 7 - . e true false null é A ` +
 	`"ttl_ms":5, "TTL_MS":5, "names":[], "names":["z"], "Results":[], "statuses":[1], ` +
-	`99999999999999999999 [[[[[[[[[[]]]]]]]]]] ` + "\x00 \xff")
+	`"ttl_mſ":5, 99999999999999999999 [[[[[[[[[[]]]]]]]]]] ` + "\x00 \xff")
 
 // mutated replaces a few short parts of the text, most often by nothing or a piece of JSON.
 func mutated(random *rand.Rand, text string) []byte {
