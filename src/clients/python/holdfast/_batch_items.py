@@ -66,8 +66,17 @@ class Item:
         del self.fault
         return fault
 
-    def encode(self, batch_secret: str) -> bytes:
+    def encode(self, batch_secret: str) -> None:
+        """Set `text`, unless that fails. Its caller then goes alone, and meets the same error."""
+        try:
+            self.text = self._encoded(batch_secret)
+        except Exception:
+            self.text = b""
+
+    def _encoded(self, batch_secret: str) -> bytes:
         request = self.request
+        if request.body is None and not request.query:
+            return b'{"release":{"lease_id":%b}}' % encode_json(request.subject)
         if request.before_send:
             request.before_send()
         if request.body is None:

@@ -17,7 +17,6 @@ import math
 import threading
 from collections import deque
 from collections.abc import Callable
-from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
 
@@ -100,9 +99,9 @@ class Batches:
     def add(self, item: Item, is_of_task: bool) -> bool:
         """Return False if no thread can be started."""
         self._queues[item.request.lane].append(item)
-        if not self._is_worth_a_batch():
+        if not self._is_worth_a_batch(queued := self._queued()):
             return not self._is_idle or self.wake()
-        if is_of_task and self._may_pause and self._queued() >= PAUSE_ITEMS_LEAST:
+        if is_of_task and self._may_pause and queued >= PAUSE_ITEMS_LEAST:
             # An event loop would keep the GIL until all its tasks have run, and so delay the write.
             self._may_pause = False
             self._written.wait(0)
@@ -114,14 +113,14 @@ class Batches:
         """Its caller goes on. After the last of a batch, the queued calls need wait no longer."""
         if away := item.away:
             away.discard(item)
-            if not away:
+            if not away and self._is_worth_a_batch(self._queued()):
                 self._gate.open()
 
-    def _is_worth_a_batch(self) -> bool:
-        queued, away = self._queued(), 0
+    def _is_worth_a_batch(self, queued: int) -> bool:
+        away = 0
         for batch in self._recent:
             away += len(batch.away)
-        return queued > 0 and queued >= min(away, ITEMS_MAX)
+        return queued > 0 and (queued >= away or queued >= ITEMS_MAX)
 
     def wake(self) -> bool:
         """Make sure that the queued items are taken. Return False if no thread can be started."""
@@ -136,7 +135,8 @@ class Batches:
         return True
 
     def _queued(self) -> int:
-        return sum(map(len, self._queues.values()))
+        first, second, third, fourth = self._queues.values()
+        return len(first) + len(second) + len(third) + len(fourth)
 
     def _take_all(self) -> None:
         # An item that is added as this thread ends is seen either here or by its caller's `wake`.
@@ -165,7 +165,7 @@ class Batches:
             used_at, due_at = now, min(due_at, now + NEAR_S)
             if len(batches) >= BATCHES_MAX:
                 self._gate.wait(IDLE_S / 2)
-            elif now < due_at and not self._is_worth_a_batch():
+            elif now < due_at and not self._is_worth_a_batch(self._queued()):
                 self._is_idle = False
                 self._gate.wait(due_at - now)
             else:
@@ -195,8 +195,7 @@ class Batches:
                 continue
             batch.secret = batch.secret or item.request.secret
             if room and (not batch.items or item.token == batch.items[0].token):
-                with suppress(Exception):  # Its caller meets the same error.
-                    item.text = item.encode(batch.secret)
+                item.encode(batch.secret)
             if not 0 < len(item.text) <= ITEM_BYTES_MAX:
                 item.end("alone", False)
                 continue
@@ -243,7 +242,8 @@ class Batches:
             for item in [] if self._scope.is_cancelled else batch.items:
                 if not item.outcome:
                     item.end("alone", request.is_in_doubt)
-            self._gate.open()
+            if self._queued():
+                self._gate.open()
 
     def _share_reply(self, batch: _Batch, reply: Reply) -> None:
         statuses, results = reply.body["statuses"], reply.body.get("results")

@@ -65,11 +65,16 @@ class Cluster:
         request = Request("GET", "/v1/shards", "shards", None, query, ANY_SHARD)
         return (await self._transport.call(scope, request)).body
 
+    def known_shard(self, name: str) -> str | None:
+        """Return what `shard_of` would, or None if that needs a request."""
+        if not self._is_checked:
+            return None
+        return self._shards.get(name) if self._is_sharded else "main"
+
     async def shard_of(self, scope: Scope, name: str) -> str:
         """Return the probable owner of a name. An acquire in another shard has no effect."""
         await self.check(scope)
-        shard = self._shards.get(name) if self._is_sharded else "main"
-        if shard is None:
+        if (shard := self.known_shard(name)) is None:
             shard = (await self.shard_map(scope, name=name))["lock"]["shard"]
             self.note(name, shard)
         return shard

@@ -138,7 +138,9 @@ class Core:
             session, pending = None, None
             was_leaving = "owner" in body and self._is_leaving(body["owner"])
             try:
-                is_behind = await self._line_up(scope, claim, standby.wait > 0)
+                earlier = self.claims.add(claim)
+                if is_behind := bool(earlier) and standby.wait > 0:
+                    await self._line_up(scope, claim, earlier)
                 session = await self._session_for(scope, claim, body, is_behind)
                 asked = body | {"request_id": new_id(), "session_id": session.id}
                 asked["wait_ms"] = wait_ms = standby.wait_ms(session)
@@ -188,7 +190,8 @@ class Core:
     async def _session_for(
         self, scope: Scope, claim: Claim, body: Json, is_behind: bool
     ) -> Session:
-        shard = await self.cluster.shard_of(scope, claim.names[0])
+        name = claim.names[0]
+        shard = self.cluster.known_shard(name) or await self.cluster.shard_of(scope, name)
         try:
             if claim.own_session:
                 return await self.sessions.own(scope, shard, body.get("ttl_ms", 0), claim)
@@ -198,17 +201,13 @@ class Core:
             self.cluster.forget()  # The shard was removed.
             raise
 
-    async def _line_up(self, scope: Scope, claim: Claim, waits: bool) -> bool:
-        """Return whether the claim waits behind another of this process, and let that go first."""
-        earlier = self.claims.add(claim)
-        if not earlier or not waits:
-            return False
+    async def _line_up(self, scope: Scope, claim: Claim, earlier: list[Claim]) -> None:
+        """Let the claims of this process go first that this one will wait behind."""
         self.transport.lanes.waiting.add(claim)
         until = _clock.now() + ATTEMPT_S
         for each in earlier:
             await scope.wait(each.signal, partial(getattr, each, "is_placed"), until)
             claim.default_ttl_ms = each.default_ttl_ms or claim.default_ttl_ms
-        return True
 
     async def _attempt(self, scope: Scope, session: Session, pending: Pending) -> SessionHold:
         asked, sent_at = pending.asked, pending.since

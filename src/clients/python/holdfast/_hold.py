@@ -180,7 +180,7 @@ class Hold:
 
     def work(self) -> list[Block]:
         """Return the blocks that may rely on the lease."""
-        return [each for each in self.blocks.copy() if not each.was_skipped()]
+        return [e for e in self.blocks.copy() if not e.was_skipped()] if self.blocks else []
 
     def is_abandoned(self) -> bool:
         """Return True if no work relies on the lease, and the call that must release it is gone."""
@@ -204,12 +204,15 @@ class Hold:
         if self._state == "released" or self.work():
             return False
         self.caller = weakref.ref(scope)
-        self.stop()
+        self._stop()
         return True
 
     @exclusive
     def stop(self) -> None:
         """Stop relying on the lease."""
+        self._stop()
+
+    def _stop(self) -> None:
         if self._state == "held":
             kind: ReleaseKind = "unfinished" if self.is_unfinished else ""
             self._state, self._reason, self.kind = "released", "it was released", kind

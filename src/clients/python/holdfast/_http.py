@@ -384,7 +384,7 @@ def exchange(
     return Reply(body, sent_at, endpoint, answer.headers, None, sock)
 
 
-def encode_json(value: Json) -> bytes:
+def encode_json(value: Json | str) -> bytes:
     return _JSON.encode(value).encode()
 
 

@@ -87,8 +87,9 @@ class _Alarm:
 
 
 class TaskSleeper:
-    def __init__(self) -> None:
-        self._loop = asyncio.get_running_loop()
+    def __init__(self, loop: asyncio.AbstractEventLoop | None = None) -> None:
+        """Before Python 3.12, asking for the running loop takes a system call."""
+        self._loop = loop or asyncio.get_running_loop()
         self._inbox = _inbox_of(self._loop)
         self._woken: asyncio.Future[None] | None = None
 
@@ -100,15 +101,15 @@ class TaskSleeper:
         if self._woken and not self._woken.done():
             self._woken.set_result(None)
 
-    async def sleep(self, seconds: float) -> None:
+    def sleep(self, seconds: float) -> asyncio.Future[None]:
         loop, inbox = self._loop, self._inbox
         when = loop.time() + seconds if seconds < FAR_S else math.floor(loop.time() + seconds)
         self._woken = loop.create_future()
-        alarm = inbox.alarms.get(when) or _Alarm(loop, inbox, when)
-        try:
-            alarm.sleepers[self] = None
-            await self._woken
-        finally:
-            alarm.sleepers.pop(self, None)
-            if not alarm.sleepers:
-                alarm.end()
+        self._alarm = inbox.alarms.get(when) or _Alarm(loop, inbox, when)
+        self._alarm.sleepers[self] = None
+        return self._woken
+
+    def end_sleep(self) -> None:
+        self._alarm.sleepers.pop(self, None)
+        if not self._alarm.sleepers:
+            self._alarm.end()

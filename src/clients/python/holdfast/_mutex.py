@@ -54,9 +54,10 @@ class Gate:
 
     def open(self) -> None:
         try:
-            self._lock.release()
+            if self._lock.locked():
+                self._lock.release()
         except RuntimeError:
-            pass  # It is open already.
+            pass  # Another thread was first.
 
     def wait(self, seconds: float) -> None:
         self._lock.acquire(timeout=max(0, seconds))

@@ -91,6 +91,12 @@ def watch() -> Mark:
     return Mark(line, now.serial, watcher)
 
 
+def may_have_offloads(first: Mark) -> bool:
+    """Return False if `between` would find nothing from this mark up to a new one."""
+    last = _last.get()
+    return bool((first.line and first.line.serials) or (last and last.line and last.line.serials))
+
+
 def between(first: Mark, last: Mark) -> list[Offload]:
     """Return the running offloads that stem from what the tasks of two marks did between them."""
     return [

@@ -194,9 +194,9 @@ def remainder_of(
 
     A block that returns has left on purpose the threads that it has never given up waiting for.
     """
-    last = _offload.watch()
-    if not (first.line or last.line or futures):
+    if not futures and not _offload.may_have_offloads(first):
         return None
+    last = _offload.watch()
     offloads = _offload.between(first, last)
     if not futures and not any(error is not None or each.waiter.cancelled() for each in offloads):
         return None

@@ -37,7 +37,8 @@ def current_task() -> Any:
     """Return the running asyncio task or None, without importing asyncio."""
     asyncio = sys.modules.get("asyncio")
     try:
-        return asyncio.current_task() if asyncio and asyncio._get_running_loop() else None
+        loop = asyncio and asyncio._get_running_loop()
+        return asyncio.current_task(loop) if asyncio and loop else None
     except AttributeError:  # Another thread is importing it.
         return None
 
@@ -53,9 +54,15 @@ class Sleeper(Protocol):
     def sleep(self, seconds: float) -> Awaitable[object] | None:
         """A thread sleeps inside this, and a task by awaiting the result. It may wake early."""
 
+    def end_sleep(self) -> None:
+        """A task calls this after each such await."""
+
 
 class _ThreadSleeper(Gate):
     sleep = Gate.wait
+
+    def end_sleep(self) -> None:
+        pass
 
 
 class Scope:
@@ -63,7 +70,6 @@ class Scope:
 
     is_background = False
     is_blocking = True
-    _sleeper: Callable[[], Sleeper] = _ThreadSleeper
 
     def __init__(self, parent: "Scope | Process", deadline: float = math.inf) -> None:
         self.deadline, self._parent = deadline, parent
@@ -96,6 +102,9 @@ class Scope:
         """Return a background scope that waits as this one does, and that no close cancels."""
         return BackgroundScope(self.process, deadline)
 
+    def _sleeper(self) -> Sleeper:
+        return _ThreadSleeper()
+
     def blocks_a_loop(self) -> bool:
         return current_task() is not None
 
@@ -117,8 +126,11 @@ class Scope:
                     if (left := until - _clock.now()) <= 0:
                         return False
                     most = PAUSE_MAX_S if self.process.watch() else UNWATCHED_PAUSE_S
-                    if (woken := sleeper.sleep(min(left, most))) is not None:
-                        await woken
+                    if (woken := sleeper.sleep(left if left < most else most)) is not None:
+                        try:
+                            await woken
+                        finally:
+                            sleeper.end_sleep()
                 return True
             finally:
                 forget(wake, signals)

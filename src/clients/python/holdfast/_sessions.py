@@ -7,6 +7,7 @@ its own TTL, which ends together with the lease ahead of it.
 
 import os
 import socket
+from functools import lru_cache
 from typing import NamedTuple
 
 from . import _clock
@@ -37,6 +38,9 @@ class Key(NamedTuple):
     """The key of the one call that uses the session, if its lease is detachable."""
 
 
+_shared_key = lru_cache(Key)
+
+
 class Sessions:
     def __init__(self, transport: Transport, scope: Scope, renewing: Scope) -> None:
         """Sessions are opened in `scope`, and live in `renewing`."""
@@ -53,7 +57,8 @@ class Sessions:
 
     async def choose(self, scope: Scope, shard: str, ttl_ms: int, is_behind: bool) -> Session:
         """`ttl_ms` is that of the lease, or 0 if it is unknown."""
-        shared = await self._get(scope, Key(shard))
+        key = _shared_key(shard)
+        shared = self._usable(key) or await self._get(scope, key)
         ttl_ms = ttl_ms or shared.first_ttl_ms
         # A longer TTL would raise that of the shared session, and prolong the waits in it.
         is_apart = is_behind or (
@@ -122,18 +127,18 @@ class Sessions:
         is_raised = session and session.asked_ttl_ms > session.first_ttl_ms
         return session.asked_ttl_ms if session and is_raised else key.ttl_ms
 
+    def _usable(self, key: Key) -> Session | None:
+        session = self._open.get(key)
+        return session if session and session.use() else None
+
     async def _get(self, scope: Scope, key: Key) -> Session:
         deadline = _clock.now() + self._transport.config.timeout
 
-        def usable() -> Session | None:
-            session = self._open.get(key)
-            return session if session and session.use() else None
-
         def start(timeout: float) -> None:
-            if not usable():
+            if not self._usable(key):
                 self._start(key, timeout)
 
-        while not (session := usable()):
+        while not (session := self._usable(key)):
             if _clock.now() > deadline:
                 raise Unavailable(f"no node of the shard {key.shard} opened a session in time")
             await self._once.run(scope, key, start)

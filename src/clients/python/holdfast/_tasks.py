@@ -38,7 +38,7 @@ def _review_loops() -> None:
 
 class TaskScope(Scope):
     is_blocking = False
-    _sleeper = TaskSleeper
+    _loop: asyncio.AbstractEventLoop | None = None
 
     def __init__(self, parent: Scope, workers: Workers) -> None:
         Scope.__init__(self, parent)
@@ -49,6 +49,9 @@ class TaskScope(Scope):
         scope.deadline, scope.is_background = deadline, True
         return scope
 
+    def _sleeper(self) -> TaskSleeper:
+        return TaskSleeper(self._loop)
+
     def blocks_a_loop(self) -> bool:
         return False
 
@@ -57,7 +60,7 @@ class TaskScope(Scope):
         self.process.chores.add(_review_loops)
         try:
             if loop := asyncio._get_running_loop():
-                _calls[work] = loop
+                _calls[work] = self._loop = loop
             return await work
         finally:
             _calls.pop(work, None)

@@ -71,28 +71,28 @@ def _start_from_helper(thread: threading.Thread) -> None:
         raise errors.pop()
 
 
-class Signal:
-    """Tells waiting calls to look at their condition again. It never blocks."""
+class Signal(dict[Callback, None]):
+    """Tells waiting calls to look at their condition again. It never blocks.
 
-    def __init__(self) -> None:
-        self._callbacks: dict[Callback, None] = {}
+    Its keys are its listeners. A lock needs six signals, and a `dict` is made without Python code.
+    """
 
     def has_listeners(self) -> bool:
-        return bool(self._callbacks)
+        return bool(self)
 
     def notify(self) -> None:
-        for callback in self._callbacks.copy():
+        for callback in self.copy():
             callback()
 
 
 def listen(callback: Callback, signals: Sequence[Signal]) -> None:
     for signal in signals:
-        signal._callbacks[callback] = None
+        signal[callback] = None
 
 
 def forget(callback: Callback, signals: Sequence[Signal]) -> None:
     for signal in signals:
-        signal._callbacks.pop(callback, None)
+        signal.pop(callback, None)
 
 
 @contextmanager
