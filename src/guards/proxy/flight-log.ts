@@ -8,7 +8,13 @@ import { badRequest } from '../../client/errors.js';
 import { checkName } from '../../client/options.js';
 import { checkMethods, checkString } from '../arguments.js';
 import { checkFence, type Fence, type Mark } from '../fence.js';
-import { columnsOf, rollBack, type SqliteDatabase } from '../sqlite/database.js';
+import {
+  columnsOf,
+  rollBack,
+  type SqliteDatabase,
+  type SqliteStatement,
+  statementCache,
+} from '../sqlite/database.js';
 import { configure } from '../sqlite/durability.js';
 import { MarksTable } from '../sqlite/marks-table.js';
 import { SqliteGuard } from '../sqlite/sqlite-guard.js';
@@ -61,12 +67,14 @@ function quarantineOf(row: unknown): Quarantine {
 export class FlightLog {
   readonly guard: SqliteGuard;
   readonly #database: SqliteDatabase;
+  readonly #statement: (text: string) => SqliteStatement;
 
   /** Creates the tables that the database lacks. */
   constructor(database: SqliteDatabase) {
     // Recording a reader's POST is a write to this file. The proxy decides whether it may be sent.
     this.guard = new SqliteGuard(database, { refuseSharedWrites: false });
     this.#database = database;
+    this.#statement = statementCache(database);
     database.exec(TABLE);
   }
 
@@ -98,8 +106,8 @@ export class FlightLog {
     checkString('what', what);
     const quarantine = this.find(checkFence(fence).lock);
     if (quarantine !== null) return quarantine;
-    this.guard.transaction(fence, (database) => {
-      database.prepare(START).run(fence.lock, fence.token, what, UNDER_WAY);
+    this.guard.transaction(fence, () => {
+      this.#statement(START).run(fence.lock, fence.token, what, UNDER_WAY);
     });
     return null;
   }
@@ -113,7 +121,7 @@ export class FlightLog {
 
   /** Call when the upstream has answered or was never reached. */
   end(lock: string): void {
-    this.#database.prepare('DELETE FROM holdfast_flights WHERE lock_name = ?').run(checkName(lock));
+    this.#statement('DELETE FROM holdfast_flights WHERE lock_name = ?').run(checkName(lock));
   }
 
   /**
@@ -128,7 +136,7 @@ export class FlightLog {
   }
 
   find(lock: string): Quarantine | null {
-    const row = this.#database.prepare(`${SELECT} WHERE lock_name = ?`).get(checkName(lock));
+    const row = this.#statement(`${SELECT} WHERE lock_name = ?`).get(checkName(lock));
     return row === undefined ? null : quarantineOf(row);
   }
 

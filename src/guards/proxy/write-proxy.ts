@@ -30,6 +30,7 @@ import { type GuardObserver, Tally } from '../tally.js';
 import { fenceOfHeaders, presentsFence } from './fence-headers.js';
 import { finalStatusesWith } from './final-statuses.js';
 import { FlightLog, type Quarantine, reasonOfStatus } from './flight-log.js';
+import { GroupCommit } from './group-commit.js';
 import { LockQueue } from './lock-queue.js';
 import {
   answer,
@@ -89,6 +90,7 @@ export class WriteProxy {
   readonly #refusesSharedWrites: boolean;
   readonly #finalStatuses: ReadonlySet<number>;
   readonly #server: Server;
+  readonly #commits: GroupCommit;
   readonly #queue = new LockQueue();
   readonly #ended = new AbortController();
   /** Requests in progress. */
@@ -104,6 +106,7 @@ export class WriteProxy {
     this.#finalStatuses = finalStatusesWith(options.finalStatuses);
     this.tally = new Tally(RESOURCE, options.observer);
     this.flights = FlightLog.open(options.database);
+    this.#commits = new GroupCommit(options.database);
     setMaxListeners(0, this.#ended.signal); // one listener per request in flight
     // Reject ambiguous body lengths even if Node runs with --insecure-http-parser.
     this.#server = createServer({ insecureHTTPParser: false }, (request, response) => {
@@ -224,7 +227,7 @@ export class WriteProxy {
         const why = `the upstream answered ${status}, so the write may still be under way`;
         return answer(response, unknownOutcome(fence.lock, why, status));
       }
-      this.flights.end(fence.lock);
+      await this.#commits.run(() => this.flights.end(fence.lock));
       this.tally.onAccepted(fence, seen);
       pass(response, reply, status < 300 ? 'applied' : 'unknown');
     } catch (error) {
@@ -250,7 +253,7 @@ export class WriteProxy {
   ): Promise<number | null> {
     const { token: seen } = await this.flights.mark(fence.lock);
     try {
-      const quarantine = check();
+      const quarantine = await this.#commits.run(check);
       if (quarantine === null) return seen;
       answer(response, refusalOfQuarantine(quarantine));
     } catch (error) {

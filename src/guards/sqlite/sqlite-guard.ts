@@ -23,13 +23,13 @@ import { endedTransaction, StaleTokenError, warnOfEnd } from '../stale-token.js'
 import { type GuardObserver, Tally } from '../tally.js';
 import {
   columnsOf,
-  rollBack,
   type SqliteDatabase,
   type SqliteStatement,
   statementCache,
 } from './database.js';
 import { configure, weaknessesOf } from './durability.js';
 import { MarksTable } from './marks-table.js';
+import { Transactions } from './transactions.js';
 import { WorkView } from './work-view.js';
 
 export type { SqliteDatabase, SqliteStatement } from './database.js';
@@ -63,6 +63,7 @@ export class SqliteGuard<D extends SqliteDatabase = SqliteDatabase> implements G
   readonly #database: D;
   readonly #marks: MarksTable;
   readonly #statement: (text: string) => SqliteStatement;
+  readonly #transactions: Transactions;
   readonly #view: WorkView<D>;
   readonly #accepted = new AcceptedTokens();
   readonly #refusesSharedWrites: boolean;
@@ -80,6 +81,7 @@ export class SqliteGuard<D extends SqliteDatabase = SqliteDatabase> implements G
     this.#refusesSharedWrites = checkBoolean('refuseSharedWrites', refuseSharedWrites);
     this.tally = new Tally(RESOURCE, options.observer);
     configure(database, options.busyMsMax);
+    this.#transactions = Transactions.of(database);
     this.#view = WorkView.of(database);
     this.#statement = statementCache(database);
     this.#marks = new MarksTable(database);
@@ -108,19 +110,18 @@ export class SqliteGuard<D extends SqliteDatabase = SqliteDatabase> implements G
     checkFunction('work', work);
     const kind = String(Reflect.get(work, Symbol.toStringTag));
     if (DEFERRING.includes(kind)) throw badRequest('work', `work must be synchronous, is ${kind}`);
-    const database = this.#database;
     const seen = this.#begin(checked);
-    let result: T;
     try {
-      result = this.#runWork(checked, work);
-      database.exec('COMMIT');
+      const result = this.#runWork(checked, work);
+      this.#transactions.commit(() => {
+        this.#accepted.remember(checked);
+        this.tally.onAccepted(checked, seen);
+      });
+      return result;
     } catch (error) {
-      rollBack(this.#database, error);
+      this.#transactions.rollBack(error);
       throw error;
     }
-    this.#accepted.remember(checked);
-    this.tally.onAccepted(checked, seen);
-    return result;
   }
 
   async raise(lock: string, token: number): Promise<Mark> {
@@ -185,25 +186,23 @@ export class SqliteGuard<D extends SqliteDatabase = SqliteDatabase> implements G
    * commits the refusal count and throws, leaving no transaction open.
    */
   #begin(fence: Required<Fence>): number {
-    this.#database.exec('BEGIN IMMEDIATE');
+    this.#transactions.begin();
     let seen: number;
     try {
       const verdict = this.#check(fence);
       seen = verdict.seen;
       if (verdict.isAccepted) return seen;
       this.#marks.countRefusal(fence.lock);
-      this.#database.exec('COMMIT');
+      this.#transactions.commit(() => this.tally.onRefused(fence, seen));
     } catch (error) {
-      rollBack(this.#database, error);
+      this.#transactions.rollBack(error);
       throw error;
     }
-    this.tally.onRefused(fence, seen);
     throw new StaleTokenError(RESOURCE, fence, seen);
   }
 
   /** Judges the fence in the open transaction, and stores the marks that follow. */
   #check(fence: Required<Fence>): FenceVerdict {
-    const database = this.#database;
     const before = this.#marks.read(fence.lock);
     const floor = this.#accepted.floorOf(fence);
     if (highestMark(before) < floor) throw lostMark(RESOURCE, fence, floor, highestMark(before));
@@ -214,9 +213,8 @@ export class SqliteGuard<D extends SqliteDatabase = SqliteDatabase> implements G
     this.#marks.raiseShared(fence.lock, sharedToken);
     // The shared mark must outlast a rollback of the work. A newer writer may come in between the
     // two transactions, so the fence is judged again.
-    database.exec('COMMIT');
-    this.#accepted.remember(fence);
-    database.exec('BEGIN IMMEDIATE');
+    this.#transactions.commit(() => this.#accepted.remember(fence));
+    this.#transactions.begin();
     return judgeFence(this.#marks.read(fence.lock), fence.token, fence.kind);
   }
 }
