@@ -168,6 +168,7 @@ func (s *session) attempt(ctx context.Context, p *pending) (*Lease, error) {
 	}
 	if p.isBehind {
 		r.priority = behind
+		r.mayLinger = p.claim.isFarBehind && p.Mode == "" && fromMs(p.WaitMs) > nearTime
 	} else if p.WaitMs > 0 {
 		r.priority = mayWait
 	}

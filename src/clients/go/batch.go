@@ -58,6 +58,8 @@ func (t *transport) offer(ctx context.Context, own *turn, route *route) {
 		}
 		given := t.credentials.current(ctx)
 		own.credential, own.isBatchable = &given, given.fault == nil
+		own.lingers = own.isBatchable && own.request.mayLinger
+		own.request.mayLinger = false
 	}
 }
 

@@ -17,8 +17,9 @@ type claim struct {
 	placed chan struct{}
 	// The cluster gives these names this TTL by default. It is 0 while unknown.
 	defaultTTLMs atomic.Int64
-	isPlaced     bool // Only the acquire's own goroutine uses the two flags.
+	isPlaced     bool // Only the acquire's own goroutine uses these flags.
 	isWaiting    bool
+	isFarBehind  bool // It was added behind at least two other claims of a name.
 }
 
 func (c *claim) place() {
@@ -48,9 +49,11 @@ func (all *claims) add(c *claim) (oldest []*claim) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	all.removeLocked(c)
+	c.isFarBehind = false
 	for _, name := range c.names {
 		if queue := all.byName[name]; queue != nil {
 			oldest = append(oldest, queue.Front().Value.(*claim))
+			c.isFarBehind = c.isFarBehind || queue.Len() > 1
 		} else {
 			all.byName[name] = list.New()
 		}

@@ -21,6 +21,11 @@ const (
 	nearTime = 20 * time.Millisecond
 )
 
+// An exclusive acquire behind two claims of this client waits this long for a call to go with,
+// which is usually the next release. A hand-over then costs one request and one commit. Behind
+// only one claim, the lock could be free meanwhile.
+var companyTime = 3 * time.Millisecond
+
 // priority says when a request gets its lane. The first three take turns, so that a burst of one
 // starves no other.
 type priority int
@@ -97,6 +102,11 @@ func (s *laneQueues) queued() (count int) {
 	return count
 }
 
+// hasOnlyLingering is true if the only queued call still waits to go with another.
+func (s *laneQueues) hasOnlyLingering() bool {
+	return len(s.queues[behind]) == 1 && s.queues[behind][0].lingers && s.queued() == 1
+}
+
 // pop removes the first request of a kind, which has then had its turn.
 func (s *laneQueues) pop(p priority) *turn {
 	first := s.queues[p][0]
@@ -117,6 +127,7 @@ type turn struct {
 
 	// The mutex of the lanes protects the following fields while the turn is queued.
 	isBatchable    bool
+	lingers        bool // It begins no batch alone, until companyTime is over.
 	isOpen, isLeft bool // With isOpen, it has a lane or is in a batch.
 	overlaps       bool // Other calls were under way when it got its lane.
 	batch          *batch
@@ -135,6 +146,9 @@ func (l *lanes) limit() int { return lanesLeast + int(l.more.Load()) }
 // batchable request must first call take.
 func (l *lanes) enter(ctx, closed context.Context, own *turn, deadline instant) bool {
 	own.wake = make(chan struct{}, 1)
+	if own.lingers {
+		defer time.AfterFunc(companyTime, func() { l.endLinger(own) }).Stop()
+	}
 	l.mu.Lock()
 	l.queueLocked(own)
 	l.openLocked()
@@ -165,6 +179,13 @@ func (l *lanes) enter(ctx, closed context.Context, own *turn, deadline instant) 
 	defer l.mu.Unlock()
 	own.isLeft = true
 	return own.isOpen
+}
+
+func (l *lanes) endLinger(own *turn) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	own.lingers = false
+	l.openLocked()
 }
 
 // onOverdue lets the queued calls begin a batch, however few they are. It returns whether this one
@@ -267,7 +288,7 @@ func (l *lanes) hasRoomLocked(s *laneQueues) bool {
 		isExempt := s.next() == urgent && l.busyAlone < l.limit()/2
 		return s.busy == 0 || l.busy < l.limit() || isExempt
 	}
-	if s.isGathering || s.resuming > 0 {
+	if s.isGathering || s.resuming > 0 || s.hasOnlyLingering() {
 		return false
 	}
 	isWorthALane := l.isSlow(s) || s.queued()*inFlightPerQueued >= s.inFlight

@@ -40,6 +40,10 @@ ITEM_BYTES_MAX = 12 << 10
 BATCHES_MAX = 4
 NEAR_S = 0.02
 """No call waits for others to join its batch for longer than this."""
+LINGER_S = 0.003
+"""An exclusive acquire behind two claims of this client waits this long for a call to go with,
+which is usually the next release. A hand-over then costs one request and one commit. Behind only
+one claim, the lock could be free meanwhile."""
 PAUSE_S, PAUSE_ITEMS_LEAST = 0.001, 16
 """The task that completes a batch of this size waits for its write, but for no longer than this."""
 START_S = 0.1
@@ -77,10 +81,11 @@ class Batches:
         self._shard, self._routes, self._scope = shard, routes, scope
         self._workers, self._send = workers, send
         self._urgent: deque[Item] = deque()
+        self._behind: deque[Item] = deque()
         self._queues: dict[Kind | None, deque[Item]] = {
             "ordinary": deque(),
             "may wait": deque(),
-            "behind": deque(),
+            "behind": self._behind,
             "urgent": self._urgent,
         }
         self._turns = deque(each for each in self._queues.values() if each is not self._urgent)
@@ -116,7 +121,15 @@ class Batches:
             if not away and self._is_worth_a_batch(self._queued()):
                 self._gate.open()
 
+    def has_lingering(self) -> bool:
+        try:
+            return bool(self._behind) and self._behind[0].request.may_linger
+        except IndexError:  # The sender has taken it.
+            return False
+
     def _is_worth_a_batch(self, queued: int) -> bool:
+        if queued == 1 and self.has_lingering():
+            return False
         away = 0
         for batch in self._recent:
             away += len(batch.away)
@@ -162,7 +175,7 @@ class Batches:
                 self._gate.wait(IDLE_S)
                 used_at = _clock.now() if self._queued() else used_at
                 continue
-            used_at, due_at = now, min(due_at, now + NEAR_S)
+            used_at, due_at = now, min(due_at, now + (LINGER_S if self.has_lingering() else NEAR_S))
             if len(batches) >= BATCHES_MAX:
                 self._gate.wait(IDLE_S / 2)
             elif now < due_at and not self._is_worth_a_batch(self._queued()):

@@ -21,6 +21,8 @@ class Claim:
     """The TTL that the cluster gives to these names by default, or 0 if that is unknown."""
     own_session: str = ""
     """For a detachable lease, the key of the sessions that it has to itself."""
+    is_far_behind: bool = False
+    """True if it was added behind at least two other claims of a name."""
     signal: Signal = field(default_factory=Signal)
 
     def place(self) -> None:
@@ -36,12 +38,13 @@ class Claims:
     @exclusive
     def add(self, claim: Claim) -> list[Claim]:
         """Make the claim the newest of its names, and return the oldest other claim of each."""
-        oldest = []
+        oldest, claim.is_far_behind = [], False
         for name in claim.names:
             queue = self._by_name.setdefault(name, {})
             queue.pop(claim, None)
             if queue:
                 oldest.append(next(iter(queue)))
+                claim.is_far_behind |= len(queue) > 1
             queue[claim] = None
         return oldest
 

@@ -66,6 +66,8 @@ class Request:
     """This runs once, after the wait for the first lane."""
     start_by: float = math.inf
     """A request that has had no lane by this time fails with `WaitTimeout`."""
+    may_linger: bool = False
+    """True if it waits for a call to share a batch with. See `LINGER_S`."""
     within: Callable[[], str] | None = None
     """This finds a lock under which the caller works, which gets an acquire through a pause."""
     began: float = 0
