@@ -22,7 +22,7 @@ type Client struct {
 	activities notices
 
 	mu       sync.Mutex // Take mu after a session's mutex, never before it.
-	sessions map[sessionKey]*opening
+	sessions sessionTable
 	shards   map[string]string // shards maps lock names to shards. It is nil without shards.
 }
 
@@ -33,7 +33,7 @@ func Connect(ctx context.Context, config Config) (*Client, error) {
 		return nil, err
 	}
 	c := &Client{
-		sessions: map[sessionKey]*opening{}, claims: claims{byName: map[string]*list.List{}},
+		sessions: sessionTable{}, claims: claims{byName: map[string]*list.List{}},
 	}
 	c.view.client = c
 	c.stopTime, c.waitsEnded = stopTime, make(chan struct{})

@@ -89,11 +89,13 @@ func (c *Client) close(releasesAll bool) (err error) {
 func (c *Client) allSessions() (all, further, shared []*session) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for key, o := range c.sessions {
-		if o.session != nil && key.ttlMs > 0 {
-			further = append(further, o.session)
-		} else if o.session != nil {
-			shared = append(shared, o.session)
+	for _, group := range c.sessions {
+		for key, o := range group {
+			if o.session != nil && key.ttlMs > 0 {
+				further = append(further, o.session)
+			} else if o.session != nil {
+				shared = append(shared, o.session)
+			}
 		}
 	}
 	return append(append(all, further...), shared...), further, shared

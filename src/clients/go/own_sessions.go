@@ -14,16 +14,27 @@ func (c *Client) ownSession(ctx context.Context, shard string, t terms) (*sessio
 	return s, err
 }
 
-// letGo says that the call with this key has ended. It also forgets the sessions that are over.
+// letGo says that the call with this key has ended.
 func (c *Client) letGo(own string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for key, o := range c.sessions {
-		if key.own == own && o.session != nil {
+	for _, o := range c.sessions[own] {
+		if o.session != nil {
 			o.session.isLetGo.Store(true)
 			notify(o.session.wake)
-		} else if key.own != "" && (o.err != nil || (o.session != nil && o.session.isOver.Load())) {
-			delete(c.sessions, key)
 		}
 	}
+}
+
+// superviseLocked runs a new session. That of a detachable lease is forgotten at its end, unless
+// the client is closed and has yet to close it.
+func (c *Client) superviseLocked(key sessionKey, o *opening) {
+	c.spawnLocked(func() {
+		o.session.supervise()
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if key.own != "" && c.closed.Err() == nil {
+			c.sessions.remove(key, o)
+		}
+	})
 }

@@ -35,9 +35,9 @@ type session struct {
 	askedTTLMs atomic.Int64
 
 	// own is the key of the one call that uses the session, if its lease is detachable. That call
-	// sets isLetGo at its end, and the session sets isOver at its own.
-	own             string
-	isLetGo, isOver atomic.Bool
+	// sets isLetGo at its end.
+	own     string
+	isLetGo atomic.Bool
 
 	takesSequences atomic.Bool
 
@@ -181,7 +181,6 @@ func (s *session) end(reason string) {
 }
 
 func (s *session) supervise() {
-	defer func() { s.isOver.Store(s.client.closed.Err() == nil) }()
 	for s.ctx.Err() == nil {
 		s.mu.Lock()
 		t, isSpent := now(), s.isLetGo.Load()

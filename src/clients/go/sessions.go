@@ -36,6 +36,28 @@ type opening struct {
 	seen    faults // A caller whose context ends first gets these as the reason.
 }
 
+// sessionTable groups the openings by sessionKey.own, so that a call looks only at its own.
+type sessionTable map[string]map[sessionKey]*opening
+
+func (t sessionTable) get(key sessionKey) *opening { return t[key.own][key] }
+
+func (t sessionTable) put(key sessionKey, o *opening) {
+	if t[key.own] == nil {
+		t[key.own] = map[sessionKey]*opening{}
+	}
+	t[key.own][key] = o
+}
+
+// remove leaves an opening that has taken the place of this one.
+func (t sessionTable) remove(key sessionKey, o *opening) {
+	if t.get(key) == o {
+		delete(t[key.own], key)
+	}
+	if len(t[key.own]) == 0 {
+		delete(t, key.own)
+	}
+}
+
 func isRefusal(err error) bool { return isInvalid(err) || errors.Is(err, ErrLimit) }
 
 func (c *Client) chooseSession(
@@ -83,12 +105,12 @@ func (c *Client) furtherKey(shard string, ttlMs int64) sessionKey {
 	defer c.mu.Unlock()
 	nearest, nearestMs := sessionKey{shard: shard}, int64(0)
 	count, isThere := 0, false
-	for key, o := range c.sessions {
+	for key, o := range c.sessions[""] {
 		isRefused := isRefusal(o.err) && now()-o.endedAt < refusedTime
-		if key.shard != shard || key.ttlMs == 0 || key.own != "" || c.closed.Err() != nil {
+		if key.shard != shard || key.ttlMs == 0 || c.closed.Err() != nil {
 			continue
 		} else if (o.err != nil && !isRefused) || (o.session != nil && o.session.ctx.Err() != nil) {
-			delete(c.sessions, key)
+			c.sessions.remove(key, o)
 			continue
 		}
 		ownMs := key.ttlMs
@@ -106,7 +128,7 @@ func (c *Client) furtherKey(shard string, ttlMs int64) sessionKey {
 		return nearest
 	}
 	wanted := sessionKey{shard: shard, ttlMs: ttlMs}
-	for c.sessions[wanted] != nil {
+	for c.sessions.get(wanted) != nil {
 		wanted.serial++
 	}
 	c.openLocked(wanted, c.config.Timeout)
@@ -117,7 +139,7 @@ func (c *Client) furtherKey(shard string, ttlMs int64) sessionKey {
 func (c *Client) sessionOf(ctx context.Context, key sessionKey) (*session, error) {
 	c.mu.Lock()
 	var open *session
-	if o := c.sessions[key]; o != nil && o.err == nil {
+	if o := c.sessions.get(key); o != nil && o.err == nil {
 		open = o.session
 	}
 	c.mu.Unlock()
@@ -127,7 +149,7 @@ func (c *Client) sessionOf(ctx context.Context, key sessionKey) (*session, error
 	deadline := now() + c.config.Timeout
 	for spent := (*opening)(nil); ; {
 		c.mu.Lock()
-		o := c.sessions[key]
+		o := c.sessions.get(key)
 		isOwn := o == nil || o == spent || (o.err != nil && (key.ttlMs == 0 || !isRefusal(o.err)))
 		if isOwn && c.closed.Err() == nil {
 			o = c.openLocked(key, greater(50*time.Millisecond, deadline-now()))
@@ -155,14 +177,16 @@ func (c *Client) sessionOf(ctx context.Context, key sessionKey) (*session, error
 
 func (c *Client) openLocked(key sessionKey, timeout time.Duration) *opening {
 	o := &opening{done: make(chan struct{}), seen: faults{}}
-	c.sessions[key] = o
+	c.sessions.put(key, o)
 	c.spawnLocked(func() {
 		s, err := c.open(key, timeout, o.seen)
 		c.mu.Lock()
 		o.session, o.err, o.endedAt = s, err, now()
 		if err == nil {
 			o.seen = nil
-			c.spawnLocked(s.supervise)
+			c.superviseLocked(key, o)
+		} else if key.own != "" {
+			c.sessions.remove(key, o)
 		}
 		c.mu.Unlock()
 		close(o.done)

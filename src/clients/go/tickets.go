@@ -120,8 +120,9 @@ func (c *Client) takeOver(
 	s.begin(taken)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.sessions[sessionKey{shard: s.shard, own: own}] = &opening{session: s}
-	c.spawnLocked(s.supervise)
+	key, o := sessionKey{shard: s.shard, own: own}, &opening{session: s}
+	c.sessions.put(key, o)
+	c.superviseLocked(key, o)
 	return s, r, nil
 }
 

@@ -66,6 +66,10 @@ class Reserves:
         self._process, self._users = process, set[object]()
         self.renewals, self.notices = Reserve(process, self._users), Reserve(process, self._users)
 
+    @property
+    def users(self) -> int:
+        return len(self._users)
+
     def keep(self, user: object) -> None:
         """Call this at each tick."""
         self._users.add(user)

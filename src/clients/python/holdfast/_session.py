@@ -19,12 +19,14 @@ from ._pending import Pending
 from ._schedule import Schedule
 from ._scope import BackgroundScope, Scope, block
 from ._session_state import SessionState
-from ._threads import start_thread
+from ._threads import listening, start_thread
 from ._transport import ATTEMPT_S, Transport, backoff
 from ._waits import Waits
 
 TICK_S = 0.25
-"""Timers may stand still during a suspend, so no timer is longer than this."""
+"""Timers may stand still during a suspend, so no timer is longer unless a suspend ends it."""
+TICKING_MAX = 100
+"""However many detachable leases a client holds, their sessions tick as often as this many."""
 IDLE_S = 30
 """A session closes itself after this long without a lease or an acquire, or after three TTLs."""
 WAIT_MAX_S = 3600
@@ -158,12 +160,25 @@ class Session(SessionState):
                 self.cleanup.close()
             else:
                 self.transport.reserves.keep(self)
-            self.wake.wait(self._wake_at - _clock.now())
+            self._sleep()
         if not self.scope.process.is_inherited():
             with self.lock:
                 if self.ending:
                     self._end(*self.ending)  # The caller's thread may have been interrupted.
                 self.cleanup.resume()
+
+    def _sleep(self) -> None:
+        if (seconds := self._wake_at - _clock.now()) <= TICK_S:
+            return self.wake.wait(seconds)
+        process = self.scope.process
+        with listening(self.wake.open, (process.surprise, *self.scope.signals)):
+            if not self.scope.is_cancelled:
+                self.wake.wait(self._wake_at - _clock.now() if process.watch() else TICK_S)
+
+    def _tick_s(self) -> float:
+        """A session that holds its only lease gets no new work that a tick would have to find."""
+        is_settled = self.is_own and self.holds and not self.pending
+        return TICK_S * max(1, self.transport.reserves.users / TICKING_MAX if is_settled else 1)
 
     @exclusive
     def _tick_soon(self) -> None:
@@ -186,7 +201,7 @@ class Session(SessionState):
                 start_thread(self._renew_and_compare)
             except RuntimeError:
                 self.transport.reserves.renewals.run(self._renew_in_turn)
-        return min(due, now + TICK_S, self._schedule.deadline)
+        return min(due, now + self._tick_s(), self._schedule.deadline)
 
     def _next_renewal(self) -> tuple[float, float]:
         """Return when it is due, and for how long its answer is awaited."""

@@ -49,11 +49,20 @@ class Sessions:
         self.lock = self._once.lock
         self._open: dict[Key, Session | None] = {}
         """None stands for a session that is being opened."""
+        self._own: dict[str, dict[Key, Session | None]] = {}
+        """The sessions of detachable leases, by the key of their call."""
+        self._stores_left = 0
+        """Those that have ended are forgotten after this many more were stored."""
         self._refused_until: dict[Key, float] = {}
 
     def all(self) -> list[Session]:
         """The shared ones come last, since their close would grant the waits of the others."""
-        return [each for _, each in sorted(self._open.copy().items(), reverse=True) if each]
+        own = [each for group in self._own.copy().values() for each in group.copy().values()]
+        others = [each for _, each in sorted(self._open.copy().items(), reverse=True)]
+        return [each for each in own + others if each]
+
+    def _group(self, own: str) -> dict[Key, Session | None]:
+        return self._own.get(own, {}) if own else self._open
 
     async def choose(self, scope: Scope, shard: str, ttl_ms: int, is_behind: bool) -> Session:
         """`ttl_ms` is that of the lease, or 0 if it is unknown."""
@@ -83,7 +92,7 @@ class Sessions:
     async def own(self, scope: Scope, shard: str, ttl_ms: int, claim: Claim) -> Session:
         """Where a session cannot have the lease's TTL, it starts with the default."""
         fallback = Key(shard, 0, 0, claim.own_session)
-        if ttl_ms and fallback not in self._open:
+        if ttl_ms and fallback not in self._group(claim.own_session):
             with suppress_refusal(BadRequest):
                 return await self._get(scope, fallback._replace(ttl_ms=ttl_ms))
         return await self._get(scope, fallback)
@@ -96,8 +105,8 @@ class Sessions:
         return session
 
     def let_go(self, own: str) -> None:
-        for key, session in self._open.copy().items():
-            if session and key.own == own:
+        for session in self._group(own).copy().values():
+            if session:
                 session.is_let_go = True
                 session.wake.open()
 
@@ -108,9 +117,9 @@ class Sessions:
         A grant raises the TTL of a session that is too short for it.
         """
         for key, session in list(self._open.items()):
-            if session and session.has_ended() and not key.own:
+            if session and session.has_ended():
                 del self._open[key]
-        keys = [key for key in self._open if key.shard == shard and key.ttl_ms and not key.own]
+        keys = [key for key in self._open if key.shard == shard and key.ttl_ms]
         by_ttl = {self._present_ttl_ms(key): key for key in keys}
         wanted = Key(shard, ttl_ms)
         has_room = len(keys) < FURTHER_MAX and self._refused_until.get(wanted, 0) < _clock.now()
@@ -128,7 +137,7 @@ class Sessions:
         return session.asked_ttl_ms if session and is_raised else key.ttl_ms
 
     def _usable(self, key: Key) -> Session | None:
-        session = self._open.get(key)
+        session = self._group(key.own).get(key)
         return session if session and session.use() else None
 
     async def _get(self, scope: Scope, key: Key) -> Session:
@@ -161,11 +170,20 @@ class Sessions:
 
     @exclusive
     def _store(self, key: Key, session: Session | None) -> None:
-        for each, old in list(self._open.items()):
-            if each.own and old and (old.is_detached or old.ending or old.cleanup.is_finished):
-                del self._open[each]
         if session:
             session.is_own = bool(key.own)
-            self._open[key] = session
+            (self._own.setdefault(key.own, {}) if key.own else self._open)[key] = session
         else:
-            self._open.pop(key, None)
+            self._group(key.own).pop(key, None)
+        self._stores_left -= 1
+        if self._stores_left < 0:
+            self._forget_ended()
+
+    def _forget_ended(self) -> None:
+        for own, group in list(self._own.items()):
+            for key, old in list(group.items()):
+                if old and (old.is_detached or old.ending or old.cleanup.is_finished):
+                    del group[key]
+            if not group:
+                del self._own[own]
+        self._stores_left = len(self._own) // 4

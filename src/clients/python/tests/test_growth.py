@@ -7,7 +7,7 @@ import weakref
 from contextlib import ExitStack, contextmanager
 from unittest import mock
 
-from fake_node import NodeTest
+from fake_node import TTL_MS, NodeTest, RivalTest, wait_for
 from test_signals import interrupted
 
 import holdfast
@@ -16,6 +16,7 @@ from holdfast._block_index import entries
 from holdfast._claims import Claim
 from holdfast._hold import Hold
 from holdfast._pending import Pending
+from holdfast._session import Session
 
 MANY = 300
 NAMES = [f"row/{at}" for at in range(MANY)]
@@ -113,3 +114,39 @@ class ManyLeases(NodeTest):
         with mock.patch.object(self.session, "resend") as resend:
             self.session.cleanup.compare()
         self.assertEqual(resend.call_count, 1)
+
+
+class ManySessions(RivalTest):
+    """Each detachable lease has a session."""
+
+    def setUp(self):
+        super().setUp()
+        self.sessions = self.client._core.sessions
+        self.leases = [self.client.acquire(each, detachable=True) for each in NAMES[:40]]
+
+    def test_a_call_does_not_look_at_the_sessions_of_other_leases(self):
+        looks = []
+        is_detached = property(
+            lambda _: looks.append(1), lambda each, value: vars(each).update(is_detached=value)
+        )
+        with mock.patch.object(Session, "is_detached", is_detached, create=True):
+            for each in NAMES[40:80]:
+                self.leases.append(self.client.acquire(each, detachable=True))
+        self.assertLess(len(looks), 10 * 40)
+
+    def test_ended_sessions_are_forgotten(self):
+        for each in self.leases:
+            each.detach()
+        for each in NAMES[40:80]:
+            self.client.acquire(each, detachable=True).detach()
+        self.assertLess(len(self.sessions.all()), 10)
+
+    def test_they_share_their_ticks_and_still_notice_a_suspend(self):
+        self.enterContext(mock.patch("holdfast._session.TICKING_MAX", 0.001))
+        lease, told = self.leases[0], threading.Event()
+        session = lease._hold.session
+        lease.on_lost(lambda _: told.set())
+        wait_for(lambda: session._wake_at > _clock.now() + 600)
+        now = _clock.now
+        with mock.patch.object(_clock, "now", lambda: now() + 2 * TTL_MS / 1000):
+            self.assertTrue(told.wait(120))
