@@ -66,8 +66,7 @@ func (t *transport) offer(ctx context.Context, own *turn, route *route) {
 // gather makes the call that has a lane the first of a batch, if other calls are queued.
 func (t *transport) gather(ctx context.Context, first *turn, route *route, at int) {
 	if first.overlaps {
-		// The callers that one response has woken are about to queue their next calls.
-		runtime.Gosched()
+		t.yieldToCallers(first.key())
 	}
 	b := &batch{route: route, at: at}
 	b.mu.Lock()
@@ -93,6 +92,15 @@ func (t *transport) gather(ctx context.Context, first *turn, route *route, at in
 		}
 	}
 	go t.sendBatch(shared, b, members, items)
+}
+
+// yieldToCallers lets the callers that one response has woken queue their next calls. If the last
+// few missed the batch, they would wait for its answer while the leader waits for them.
+func (t *transport) yieldToCallers(key laneKey) {
+	runtime.Gosched()
+	for until := now() + stragglerTime; t.lanes.lacksFew(key) && now() < until; {
+		runtime.Gosched()
+	}
 }
 
 // fill makes the batch's request. It encodes the terms of the calls, which may leave afterwards.

@@ -19,6 +19,8 @@ const (
 	inFlightPerQueued = 4
 	// No call waits for that batch for longer than this, nor at all if round trips take longer.
 	nearTime = 20 * time.Millisecond
+	// When nearly all callers of the last batch are back, the next waits this long for the rest.
+	stragglerTime = 100 * time.Microsecond
 )
 
 // An exclusive acquire behind two claims of this client waits this long for a call to go with,
@@ -67,7 +69,9 @@ type laneQueues struct {
 	isGathering bool
 	// This many calls have been woken by the end of their batch, and have yet to run. A lane stays
 	// closed until they have, or the first of their next calls would go alone.
-	resuming  int
+	resuming int
+	// The next batch has this many calls, if all those that were woken make another.
+	expected  int
 	isOverdue bool // A queued call has waited for nearTime, so a batch may be stuck.
 }
 
@@ -239,6 +243,7 @@ func (l *lanes) take(first *turn, b *batch, mayTake bool, bytesMax int) []*turn 
 		s.pop(p)
 	}
 	s.isGathering, s.inFlight = false, s.inFlight+len(members)-1
+	s.expected = 0
 	s.isOverdue = s.isOverdue && s.next() != laneless
 	l.openLocked()
 	return members
@@ -266,9 +271,22 @@ func (l *lanes) resume(key laneKey, change int) {
 	defer l.mu.Unlock()
 	s := l.queues[key]
 	s.resuming += change
+	if change > 0 {
+		s.expected = s.resuming + s.queued()
+	}
 	if s.resuming == 0 {
 		l.openLocked()
 	}
+}
+
+// lacksFew is true if the calls that the gathering batch lacks are too few for one of their own.
+func (l *lanes) lacksFew(key laneKey) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s := l.queues[key]
+	calls := 1 + s.queued()
+	missing := lesser(s.expected, batchItemsMax) - calls
+	return missing > 0 && missing*inFlightPerQueued < calls
 }
 
 func (l *lanes) countLocked(s *laneQueues, change, calls int) {

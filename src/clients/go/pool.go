@@ -65,6 +65,7 @@ func newConnection(to place, name *hostName, config *tls.Config, timeout time.Du
 		TLSClientConfig:     config,
 		TLSHandshakeTimeout: timeout,
 		MaxConnsPerHost:     1,
+		WriteBufferSize:     16 << 10, // A usual batch then takes one write.
 		// A firewall may drop a connection that is idle for longer.
 		IdleConnTimeout:    30 * time.Second,
 		DisableCompression: true,
