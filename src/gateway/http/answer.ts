@@ -102,7 +102,7 @@ export function answerJsonText(
   call: HttpCall,
   node: NodeInfo,
   status: number,
-  text: string,
+  text: string | Uint8Array,
   more: Headers = NO_HEADERS,
 ): void {
   let headers = jsonHeaders(node);

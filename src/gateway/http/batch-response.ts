@@ -4,6 +4,7 @@
  * Invariant: each item is answered once, and its response is at the item's own position.
  */
 import { assert } from '../../collections/assert.js';
+import { MIB } from '../../collections/units.js';
 import { ErrorCode, errorRow } from '../../schema/errors.js';
 import { HTTP_BATCH_DETOUR_MS } from '../limits.js';
 import { answerError, answerJsonText, errorBody, type NodeInfo } from './answer.js';
@@ -17,6 +18,28 @@ const DELAYED = 'a move of its lock delays this item; send it alone with the sam
 const NOT_JSON = JSON.stringify(
   errorBody(ErrorCode.UnknownOutcome, 'the answer of the shard is not JSON', {}),
 );
+
+const UTF8_BYTES_PER_UNIT_MAX = 3;
+const COMMA = 0x2c;
+const SCRATCH = Buffer.allocUnsafeSlow(MIB / 2);
+
+/**
+ * Encodes each result by itself, which takes a third less time than joining them if a name is
+ * beyond Latin-1. The whole text would then have two bytes a character, and be copied three times.
+ */
+function bodyOf(results: readonly string[], statuses: readonly number[]): Buffer {
+  const [head, tail] = ['{"results":[', `],"statuses":[${statuses.join()}]}`];
+  let bytesMax = head.length + tail.length;
+  for (const text of results) bytesMax += UTF8_BYTES_PER_UNIT_MAX * text.length + 1;
+  const bytes = bytesMax <= SCRATCH.length ? SCRATCH : Buffer.allocUnsafe(bytesMax);
+  let at = bytes.write(head);
+  for (const text of results) {
+    at += bytes.write(text, at);
+    bytes[at++] = COMMA;
+  }
+  // The tail replaces the last comma.
+  return Buffer.from(bytes.subarray(0, at - 1 + bytes.write(tail, at - 1)));
+}
 
 export class BatchResponse {
   private readonly items: ItemPort[] = [];
@@ -76,7 +99,7 @@ export class BatchResponse {
     statuses[at] = status;
     this.unanswered -= 1;
     if (this.unanswered > 0) return;
-    const whole = `{"results":[${results.join()}],"statuses":[${statuses.join()}]}`;
+    const whole = bodyOf(results, statuses);
     // An engine's request may be in the old generation, from where it would keep all this alive.
     this.items.length = 0;
     results.length = 0;

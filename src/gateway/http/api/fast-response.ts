@@ -10,8 +10,8 @@ import type { Reply } from '../../../wire/client/reply-decoder.js';
 import type { Asked } from './responses.js';
 import type { Route } from './route.js';
 
-/** Printable ASCII that JSON does not escape. */
-const PLAIN = /^[ !#-[\]-~]*$/;
+/** Characters that JSON does not escape. A surrogate is left to JSON, since it may be alone. */
+const PLAIN = /^[ !#-[\]-\ud7ff\ue000-\uffff]*$/;
 
 /** The body for a successful reply, or null if it needs answerOf. */
 export function fastResponse({ command }: Route, reply: Reply, asked: Asked): string | null {
