@@ -165,3 +165,23 @@ func TestReleasesHaveTheirOwnBatchWhileAnswersAreSlow(t *testing.T) {
 		t.Fatal("the releases have no batch of their own")
 	}
 }
+
+func TestABatchYieldsOnlyToTheLastFewCallersOfTheOneBefore(t *testing.T) {
+	l, key := &lanes{queues: map[laneKey]*laneQueues{}}, laneKey{"main", true}
+	first := queue(l, "main", ordinary, true)
+	l.resume(key, 20)
+	l.resume(key, -20)
+	for calls := 1; calls <= 21; calls++ {
+		if l.lacksFew(key) != (16 < calls && calls < 20) {
+			t.Errorf("with %d of 20 calls, lacksFew is %v", calls, l.lacksFew(key))
+		}
+		queue(l, "main", ordinary, true)
+	}
+	l.take(first, &batch{}, true, batchBytesMax)
+	for calls := 1; calls < 20; calls++ {
+		queue(l, "main", ordinary, true)
+		if l.lacksFew(key) {
+			t.Fatal("a later batch yields to the same callers")
+		}
+	}
+}

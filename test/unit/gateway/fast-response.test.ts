@@ -9,7 +9,7 @@ import { ROUTES } from '../../../src/gateway/http/api/routes.js';
 import { Mode } from '../../../src/schema/primitives.js';
 
 const LEASE_ID = '0123456789abcdefABCDEF0123456789';
-const TEXTS = ['job-1', 'a"b', 'a\\b', 'a\n', '\u0000', '[ ]~\u007f', 'é北😀', '\ud800'];
+const TEXTS = ['job-1', 'a"b', 'a\\b', 'a\n', '\u0000', '[ ]~\u007f', 'é北\u2028', '😀', '\ud800'];
 const NUMBERS = [0, 1, 999, 30_000, 2 ** 31, Number.MAX_SAFE_INTEGER];
 
 t.test('a fast response has exactly the text of the general one', async (t) => {
