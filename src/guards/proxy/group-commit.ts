@@ -2,7 +2,7 @@
  * Stores the changes of one turn of the event loop with one commit.
  *
  * Invariant: a change settles only after the commit that has it, so no write is forwarded before
- * its mark and its record are on disk. Only a failure of that commit fails several changes.
+ * its mark and its record are on disk. After a group has failed, each change is tried alone.
  */
 import type { SqliteDatabase } from '../sqlite/database.js';
 import { Transactions } from '../sqlite/transactions.js';
@@ -41,14 +41,17 @@ export class GroupCommit {
   }
 
   #commit(changes: readonly Change[]): void {
-    try {
-      const steps = changes.map(({ make }) => make);
-      const settles =
-        changes.length === 1 ? steps.map((make) => make()) : this.#transactions.together(steps);
-      if (settles === null) for (const change of changes) this.#commit([change]);
-      else for (const settle of settles) settle();
-    } catch (error) {
-      for (const { fail } of changes) fail(error);
-    }
+    const steps = changes.map(({ make }) => make);
+    const settles = changes.length > 1 ? this.#transactions.together(steps) : null;
+    if (settles === null) changes.forEach(commitAlone);
+    else for (const settle of settles) settle();
+  }
+}
+
+function commitAlone({ make, fail }: Change): void {
+  try {
+    make()();
+  } catch (error) {
+    fail(error);
   }
 }

@@ -48,29 +48,25 @@ export class Transactions {
   }
 
   /**
-   * Runs the steps with one commit for all. A step must throw after a rollback. If one throws,
-   * nothing is stored and the result is null. Throws if the group cannot begin or commit.
+   * Runs the steps with one commit for all. A step must throw after a rollback. The result is null
+   * if a step, the start or the commit has failed, and the group was rolled back.
    */
   together<T>(steps: readonly (() => T)[]): T[] | null {
     assert(this.#group === undefined, 'groups do not nest');
-    this.begin();
     const group: Group = { whenStored: [], isRolledBack: false };
     let results: T[];
     try {
+      this.begin();
       this.#group = group;
       results = steps.map((step) => step());
+      assert(!group.isRolledBack, 'a step throws after a rollback');
+      this.database.exec('COMMIT');
     } catch (error) {
-      this.rollBack(error);
+      // After a failed BEGIN, a transaction that is open belongs to the program.
+      if (this.#group !== undefined) this.rollBack(error);
       return null;
     } finally {
       this.#group = undefined;
-    }
-    assert(!group.isRolledBack, 'a step throws after a rollback');
-    try {
-      this.database.exec('COMMIT');
-    } catch (error) {
-      this.rollBack(error);
-      throw error;
     }
     for (const follow of group.whenStored) follow();
     return results;

@@ -14,11 +14,11 @@ import { scratchDirectory } from '../../integration/package/project.js';
 function open(t: Test) {
   const file = path.join(scratchDirectory(t), 'marks');
   const [real, other] = [new DatabaseSync(file), new DatabaseSync(file)];
-  const disk = { commits: 0, isFull: false };
+  const disk = { commits: 0, failuresLeft: 0 };
   const database = {
     prepare: (text: string) => real.prepare(text),
     exec(text: string) {
-      if (text === 'COMMIT' && disk.isFull) throw new Error('the disk is full');
+      if (text === 'COMMIT' && disk.failuresLeft-- > 0) throw new Error('the disk is full');
       if (text === 'COMMIT') disk.commits += 1;
       real.exec(text);
     },
@@ -55,14 +55,22 @@ t.test('writes, a read, an end and a refusal of one turn share a commit', async 
   t.equal((await stored.mark('stale')).refused, 1);
 });
 
-t.test('a failed commit fails its group, and no token counts as stored', async (t) => {
+t.test('while commits fail, no token counts as stored', async (t) => {
   const { disk, flights, start, locks } = open(t);
-  disk.isFull = true;
+  disk.failuresLeft = Infinity;
   const full = ['the disk is full', 'the disk is full'];
   t.strictSame(await outcomes([start('a', 5), start('b', 6)]), full);
   t.strictSame([locks(), flights.guard.tally.accepted], [[], 0]);
-  disk.isFull = false;
+  disk.failuresLeft = 0;
   t.strictSame(await outcomes([start('a', 5), start('b', 6)]), ['ok', 'ok']);
+});
+
+t.test('a write that has ended is not quarantined because its group has failed', async (t) => {
+  const { disk, flights, commits, start, locks } = open(t);
+  await start('ends', 1);
+  disk.failuresLeft = 2;
+  const calls = [start('a', 5), commits.run(() => flights.end('ends'))];
+  t.strictSame([await outcomes(calls), locks()], [['the disk is full', 'ok'], []]);
 });
 
 for (const undoes of ['ABORT', 'ROLLBACK']) {
