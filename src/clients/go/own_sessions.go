@@ -19,6 +19,7 @@ func (c *Client) letGo(own string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, o := range c.sessions[own] {
+		o.isLetGo = true
 		if o.session != nil {
 			o.session.isLetGo.Store(true)
 			notify(o.session.wake)
@@ -29,6 +30,7 @@ func (c *Client) letGo(own string) {
 // superviseLocked runs a new session. That of a detachable lease is forgotten at its end, unless
 // the client is closed and has yet to close it.
 func (c *Client) superviseLocked(key sessionKey, o *opening) {
+	o.session.isLetGo.Store(o.isLetGo)
 	c.spawnLocked(func() {
 		o.session.supervise()
 		c.mu.Lock()

@@ -1,6 +1,10 @@
 package holdfast
 
-import "testing"
+import (
+	"context"
+	"net/http"
+	"testing"
+)
 
 func TestTheSessionsOfDetachableLeasesAreForgotten(t *testing.T) {
 	node, client := start(t)
@@ -22,4 +26,30 @@ func TestTheSessionsOfDetachableLeasesAreForgotten(t *testing.T) {
 		defer client.mu.Unlock()
 		return len(client.sessions) == 1 && len(client.sessions[""]) == 1
 	})
+}
+
+func TestTheSessionOfACancelledDetachableAcquireIsLetGo(t *testing.T) {
+	node, client := start(t)
+	ctx, cancel := context.WithCancel(background)
+	returned := make(chan struct{})
+	node.scripts.Store("POST /v1/sessions?", func(*http.Request) object {
+		cancel()
+		<-returned
+		return nil
+	})
+	_, err := client.Acquire(ctx, "a", WithDetachable())
+	wantError(t, err, context.Canceled)
+	client.mu.Lock()
+	var opened *opening
+	for _, group := range client.sessions {
+		for _, opened = range group {
+		}
+	}
+	client.mu.Unlock()
+	close(returned)
+	<-opened.done
+	if !opened.session.isLetGo.Load() {
+		t.Fatal("the session stays until it is idle")
+	}
+	waitFor(t, "its close", func() bool { return node.saw("DELETE /v1/sessions/") > 0 })
 }

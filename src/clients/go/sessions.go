@@ -33,6 +33,7 @@ type opening struct {
 	session *session
 	err     error
 	endedAt instant
+	isLetGo bool   // The one call that wanted the session has ended.
 	seen    faults // A caller whose context ends first gets these as the reason.
 }
 

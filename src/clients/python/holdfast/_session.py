@@ -25,8 +25,9 @@ from ._waits import Waits
 
 TICK_S = 0.25
 """Timers may stand still during a suspend, so no timer is longer unless a suspend ends it."""
-TICKING_MAX = 100
-"""However many detachable leases a client holds, their sessions tick as often as this many."""
+TICKING_MAX = 500
+"""However many detachable leases a client holds, their sessions tick as often as this many. An
+abandoned one is then found as soon as among the leases of one session."""
 IDLE_S = 30
 """A session closes itself after this long without a lease or an acquire, or after three TTLs."""
 WAIT_MAX_S = 3600
@@ -176,7 +177,7 @@ class Session(SessionState):
                 self.wake.wait(self._wake_at - _clock.now() if process.watch() else TICK_S)
 
     def _tick_s(self) -> float:
-        """A session that holds its only lease gets no new work that a tick would have to find."""
+        """A session that holds its only lease gets no acquire that a tick would have to notice."""
         is_settled = self.is_own and self.holds and not self.pending
         return TICK_S * max(1, self.transport.reserves.users / TICKING_MAX if is_settled else 1)
 

@@ -51,8 +51,10 @@ class Sessions:
         """None stands for a session that is being opened."""
         self._own: dict[str, dict[Key, Session | None]] = {}
         """The sessions of detachable leases, by the key of their call."""
+        self._wanted: set[str] = set()
+        """The keys of the calls that have asked for such a session, and not let it go."""
         self._stores_left = 0
-        """Those that have ended are forgotten after this many more were stored."""
+        """Those sessions that have ended are forgotten after this many more were stored."""
         self._refused_until: dict[Key, float] = {}
 
     def all(self) -> list[Session]:
@@ -91,6 +93,7 @@ class Sessions:
 
     async def own(self, scope: Scope, shard: str, ttl_ms: int, claim: Claim) -> Session:
         """Where a session cannot have the lease's TTL, it starts with the default."""
+        self._wanted.add(claim.own_session)
         fallback = Key(shard, 0, 0, claim.own_session)
         if ttl_ms and fallback not in self._group(claim.own_session):
             with suppress_refusal(BadRequest):
@@ -105,6 +108,7 @@ class Sessions:
         return session
 
     def let_go(self, own: str) -> None:
+        self._wanted.discard(own)  # This comes first, since a session may be stored meanwhile.
         for session in self._group(own).copy().values():
             if session:
                 session.is_let_go = True
@@ -167,6 +171,8 @@ class Sessions:
             self._store(key, None)
             raise
         self._store(key, session)
+        if key.own and key.own not in self._wanted:
+            self.let_go(key.own)
 
     @exclusive
     def _store(self, key: Key, session: Session | None) -> None:

@@ -8,6 +8,7 @@ import asyncio
 from collections.abc import Callable, Coroutine
 from concurrent.futures import Future
 from contextvars import Context
+from functools import partial
 from typing import Any, TypeVar
 
 from ._config import log
@@ -27,13 +28,17 @@ def _review_loops() -> None:
     calls = _calls.copy()
     for loop in set(calls.values()):
         if loop.is_closed():
-            log.warning("an event loop was closed during a call, so the call is cancelled")
-            for call in [each for each in calls if calls[each] is loop]:
-                # This unwinds only the client's own coroutines, as a cancellation would.
-                if _calls.pop(call, None):
-                    call.close()
+            # A hook or a log handler may block, and this thread must go on looking for a suspend.
+            ended = [e for e in calls if calls[e] is loop and _calls.pop(e, None) is not None]
+            start_or_run(partial(_cancel_all, ended))
         else:
             drain_again(loop)
+
+
+def _cancel_all(calls: list[Coroutine[Any, Any, Any]]) -> None:
+    log.warning("an event loop was closed during a call, so the call is cancelled")
+    for call in calls:
+        call.close()  # This unwinds only the client's own coroutines, as a cancellation would.
 
 
 class TaskScope(Scope):

@@ -3,6 +3,7 @@
 import asyncio
 import gc
 import logging
+import threading
 from contextlib import AsyncExitStack
 from unittest import mock
 
@@ -10,6 +11,7 @@ from fake_node import NodeTest, refusal, wait_for
 
 import holdfast
 import holdfast.aio
+from holdfast._threads import listening
 
 
 class ClosedLoops(NodeTest):
@@ -36,6 +38,20 @@ class ClosedLoops(NodeTest):
         self.loop.close()
         wait_for(lambda: self.node.cancelled == set(self.node.acquires))
         wait_for(lambda: not self.client._core.claims._by_name)
+
+    def test_a_log_handler_that_blocks_hides_no_suspend(self):
+        self.node.busy.add("a")
+        self.run_until(lambda: self.node.streams, self.tasks.acquire("a", wait=None))
+        logs, gate, is_noticed = threading.Event(), threading.Event(), threading.Event()
+        self.addCleanup(gate.set)
+        self.enterContext(mock.patch("holdfast._tasks.log")).warning = lambda _: (
+            logs.set() or gate.wait()
+        )
+        with listening(is_noticed.set, [self.client._core.scope.process.surprise]):
+            self.loop.close()
+            wait_for(logs.is_set)
+            self.skipped += 1
+            wait_for(is_noticed.is_set)
 
     def test_a_grant_that_the_task_has_not_taken_is_released_as_unused(self):
         self.node.busy.add("a")

@@ -1,5 +1,6 @@
 """The work of one call, and that of an idle session, does not grow with what the client holds."""
 
+import asyncio
 import contextvars
 import sys
 import threading
@@ -116,6 +117,22 @@ class ManyLeases(NodeTest):
         self.assertEqual(resend.call_count, 1)
 
 
+class CancelledOpenings(NodeTest):
+    def test_the_session_of_a_cancelled_detachable_acquire_is_closed(self):
+        self.enterContext(mock.patch("holdfast._session.IDLE_S", 3600))
+        gate, tasks = self.hold_back("POST /v1/sessions"), holdfast.aio.Client._over(self.client)
+
+        async def cancel():
+            call = asyncio.create_task(tasks.acquire("a", detachable=True))
+            await asyncio.to_thread(wait_for, lambda: self.node.saw("POST /v1/sessions"))
+            call.cancel()
+            await asyncio.wait([call])
+
+        asyncio.run(cancel())
+        gate.set()
+        wait_for(lambda: self.node.saw("DELETE /v1/sessions/"))
+
+
 class ManySessions(RivalTest):
     """Each detachable lease has a session."""
 
@@ -140,6 +157,10 @@ class ManySessions(RivalTest):
         for each in NAMES[40:80]:
             self.client.acquire(each, detachable=True).detach()
         self.assertLess(len(self.sessions.all()), 10)
+
+    def test_a_tick_comes_within_a_second_for_each_2000_leases(self):
+        with mock.patch("holdfast._reserve.Reserves.users", 6000):
+            self.assertLessEqual(self.leases[0]._hold.session._tick_s(), 3)
 
     def test_they_share_their_ticks_and_still_notice_a_suspend(self):
         self.enterContext(mock.patch("holdfast._session.TICKING_MAX", 0.001))
