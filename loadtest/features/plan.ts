@@ -1,5 +1,6 @@
 /** What the `features` profile measures: each feature through each interface that has it. */
 import { choose } from '../choose.js';
+import { UsageError } from '../usage-error.js';
 
 /** A cycle of a feature is one use of it, such as an acquire and its release. */
 interface Feature {
@@ -74,11 +75,23 @@ export function parseFeaturePlan(
 ): FeaturePlan {
   const chosen = <Name extends string>(flag: keyof FeaturePlan, names: readonly Name[]): Name[] =>
     choose(flag, given[flag] ?? 'all', names, { all: names });
-  return {
+  const plan = {
     clients: chosen('clients', Object.keys(INTERFACES) as InterfaceName[]),
     features: chosen('features', Object.keys(FEATURES) as FeatureName[]),
     tables: chosen('tables', TABLES),
   };
+  if (plan.features.length < Object.keys(FEATURES).length) checkOffered(plan);
+  return plan;
+}
+
+function checkOffered({ clients, features }: FeaturePlan): void {
+  for (const feature of features) {
+    const offering = (Object.keys(INTERFACES) as InterfaceName[]).filter((client) =>
+      (INTERFACES[client] as readonly FeatureName[]).includes(feature),
+    );
+    if (offering.some((client) => clients.includes(client))) continue;
+    throw new UsageError(`--features ${feature}: of the clients, only ${offering} has it`);
+  }
 }
 
 /** The plain lock is always among them, because the others are compared with it. */

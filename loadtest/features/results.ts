@@ -21,7 +21,7 @@ const LABELS = {
   client_cpu_us: 'client µs',
   nodes_cpu_us: 'nodes µs',
   commits: 'commits',
-  cpu_over_lock: 'client µs a commit ÷ lock',
+  cpu_over_lock: 'CPU/commit ÷ lock',
   over_other: '÷ other build',
 } as const;
 type Figure = keyof typeof LABELS;
@@ -92,6 +92,6 @@ export function featureTables(samples: readonly Sample[], measures: Measures): T
       ...(hasOther ? ['range'] : []),
     ],
     rows: places.filter((place) => titleOf(place) === title).map(rowOf),
-    notes: [],
+    notes: ['Times and commits are those of a cycle. A commit is that of one log entry.'],
   }));
 }

@@ -16,6 +16,7 @@ t.test('a plan has the plain lock, and only what each interface offers', async (
       ...['go lock 64', 'go hot 64', 'go ticket 64'],
     ],
   );
+  t.throws(() => parseFeaturePlan({ clients: 'go', features: 'redis' }), /only typescript has it/);
   t.throws(() => parseFeaturePlan({ tables: 'half' }), /"half" is not one of all, empty, full/);
   const options = parsed('--profile features --clients go --tables full --inflight 9'.split(' '));
   t.strictSame(parsed(loadFlags(options)), options);
