@@ -8,9 +8,9 @@ import (
 
 // behindClaims returns the first of so many shared leases on the lock a.
 func behindClaims(t *testing.T, count int, wait time.Duration) (*fakeNode, *Client, *Lease) {
-	usual := companyTime
-	companyTime = wait
-	t.Cleanup(func() { companyTime = usual })
+	usual := acquireLingerTime
+	acquireLingerTime = wait
+	t.Cleanup(func() { acquireLingerTime = usual })
 	node, client := start(t)
 	leases := make([]*Lease, count)
 	for at := range leases {
@@ -34,7 +34,7 @@ func TestAnAcquireFarBehindGoesWithTheNextRelease(t *testing.T) {
 }
 
 func TestAnAcquireFarBehindGoesAloneIfNoCallComes(t *testing.T) {
-	node, client, _ := behindClaims(t, 2, companyTime)
+	node, client, _ := behindClaims(t, 2, acquireLingerTime)
 	onBatch(node, func(http.ResponseWriter, *http.Request) { t.Error("a batch was sent") })
 	_, err := client.Acquire(background, "a")
 	wantError(t, err, nil)

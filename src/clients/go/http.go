@@ -43,7 +43,7 @@ type request struct {
 	once          bool // With once, no node is tried twice.
 	isCheck       bool // It asks a node for its cluster, so it may go to any node.
 	priority      priority
-	mayLinger     bool             // See companyTime.
+	mayLinger     bool             // See acquireLingerTime.
 	onFirstSend   func(at instant) // This runs once, after the wait for the first lane.
 	// This runs before each attempt, which may acknowledge so many single sequences.
 	onSend     func(isFirst bool, singles int)

@@ -26,7 +26,7 @@ const (
 // An exclusive acquire behind two claims of this client waits this long for a call to go with,
 // which is usually the next release. A hand-over then costs one request and one commit. Behind
 // only one claim, the lock could be free meanwhile.
-var companyTime = 3 * time.Millisecond
+var acquireLingerTime = 3 * time.Millisecond
 
 // priority says when a request gets its lane. The first three take turns, so that a burst of one
 // starves no other.
@@ -131,7 +131,7 @@ type turn struct {
 
 	// The mutex of the lanes protects the following fields while the turn is queued.
 	isBatchable    bool
-	lingers        bool // It begins no batch alone, until companyTime is over.
+	lingers        bool // It begins no batch alone, until acquireLingerTime is over.
 	isOpen, isLeft bool // With isOpen, it has a lane or is in a batch.
 	overlaps       bool // Other calls were under way when it got its lane.
 	batch          *batch
@@ -151,7 +151,7 @@ func (l *lanes) limit() int { return lanesLeast + int(l.more.Load()) }
 func (l *lanes) enter(ctx, closed context.Context, own *turn, deadline instant) bool {
 	own.wake = make(chan struct{}, 1)
 	if own.lingers {
-		defer time.AfterFunc(companyTime, func() { l.endLinger(own) }).Stop()
+		defer time.AfterFunc(acquireLingerTime, func() { l.endLinger(own) }).Stop()
 	}
 	l.mu.Lock()
 	l.queueLocked(own)

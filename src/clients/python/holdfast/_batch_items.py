@@ -75,13 +75,12 @@ class Item:
 
     def _encoded(self, batch_secret: str) -> bytes:
         request = self.request
-        if request.body is None and not request.query:
-            return b'{"release":{"lease_id":%b}}' % encode_json(request.subject)
         if request.before_send:
             request.before_send()
         if request.body is None:
-            flags = dict.fromkeys(request.query, True)
-            return encode_json({"release": {"lease_id": request.subject, **flags}})
+            # Encoding a string takes much less time than encoding an object.
+            flags = b"".join([b",%b:true" % encode_json(each) for each in request.query])
+            return b'{"release":{"lease_id":%b%b}}' % (encode_json(request.subject), flags)
         item: Json = {"acquire": {"name": request.subject, **request.body}}
         if request.secret != batch_secret:
             item["session_secret"] = request.secret

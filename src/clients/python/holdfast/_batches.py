@@ -33,7 +33,7 @@ from ._scope import Job, Scope
 from ._threads import start_thread
 from ._workers import IDLE_S, Workers
 
-CROWD = 4
+BATCH_CALLS_MIN = 4
 """Fewer calls are quicker alone, because a batch passes through two other threads."""
 ITEMS_MAX = 256
 ITEM_BYTES_MAX = 12 << 10
@@ -98,7 +98,7 @@ class Batches:
         """A task pauses at most once for each batch that was written, so a stall delays no loop."""
         self._gate, self._taking = Gate(), threading.Lock()
         self._started_at = -math.inf
-        self.crowded_until = 0.0
+        self.batches_until = 0.0
         """Until then, a call joins a batch although no other is under way."""
 
     def add(self, item: Item, is_of_task: bool) -> bool:
@@ -168,8 +168,8 @@ class Batches:
             self._is_idle = True  # This comes before the look, so that no item is missed.
             self._recent = tuple(e for e in self._recent if e.away and now < e.ended_at + NEAR_S)
             queued, batches = self._queued(), list(self._in_flight)
-            if queued + sum(len(each.items) for each in batches) >= CROWD:
-                self.crowded_until = now + NEAR_S
+            if queued + sum(len(each.items) for each in batches) >= BATCH_CALLS_MIN:
+                self.batches_until = now + NEAR_S
             if not queued:
                 due_at = math.inf
                 self._gate.wait(IDLE_S)
@@ -260,8 +260,8 @@ class Batches:
 
     def _share_reply(self, batch: _Batch, reply: Reply) -> None:
         statuses, results = reply.body["statuses"], reply.body.get("results")
-        if len(batch.items) >= CROWD:
-            self.crowded_until = _clock.now() + NEAR_S
+        if len(batch.items) >= BATCH_CALLS_MIN:
+            self.batches_until = _clock.now() + NEAR_S
         is_whole = isinstance(statuses, list) and isinstance(results, list)
         if not is_whole or not len(statuses) == len(results or ()) == len(batch.items):
             return batch.route.batching.pause(batch.endpoint, batch.size, is_refused=False)

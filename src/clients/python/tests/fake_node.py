@@ -160,7 +160,7 @@ class NodeTest(unittest.TestCase):
         ):
             self.enterContext(mock.patch(f"holdfast._{limit}", 120))
         self.enterContext(mock.patch("holdfast._closing.STOP_S", 0))
-        for least in ("transport.CROWD", "waits.NEAR_S"):  # The node has no batches.
+        for least in ("transport.BATCH_CALLS_MIN", "waits.NEAR_S"):  # The node has no batches.
             self.enterContext(mock.patch(f"holdfast._{least}", math.inf))
         self.enterContext(warnings.catch_warnings(action="ignore", category=ResourceWarning))
         clean = {key: value for key, value in os.environ.items() if "HOLDFAST" not in key}

@@ -18,7 +18,7 @@ from holdfast.testing._server import Handler
 
 
 def alone():
-    return mock.patch("holdfast._transport.CROWD", math.inf)
+    return mock.patch("holdfast._transport.BATCH_CALLS_MIN", math.inf)
 
 
 class Credentials(test_batches.BatchTest):

@@ -23,7 +23,7 @@ class BatchTest(RivalTest):
         super().setUp()
         self.batches, self.singles, self.script = [], [], lambda handler, answer: answer()
         self.client.acquire("session").release()
-        for limit, value in {"transport.CROWD": 0, "transport.ATTEMPT_S": 120}.items():
+        for limit, value in {"transport.BATCH_CALLS_MIN": 0, "transport.ATTEMPT_S": 120}.items():
             self.enterContext(mock.patch(f"holdfast._{limit}", value))
         self.enterContext(mock.patch("holdfast._monitor.LATE_S", 120))
         test, alone = self, Handler.do_POST
@@ -143,7 +143,7 @@ class Together(BatchTest):
         self.assertEqual((self.batches, len(self.singles)), ([], 1))
 
     def test_a_lone_caller_goes_alone(self):
-        with mock.patch("holdfast._transport.CROWD", 4), self.client.lock("a"):
+        with mock.patch("holdfast._transport.BATCH_CALLS_MIN", 4), self.client.lock("a"):
             self.assertEqual(self.batches, [])
 
 

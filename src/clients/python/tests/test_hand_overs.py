@@ -12,7 +12,7 @@ import holdfast
 class HandOvers(test_batches.BatchTest):
     def setUp(self):
         super().setUp()
-        self.enterContext(mock.patch("holdfast._transport.CROWD", 4))
+        self.enterContext(mock.patch("holdfast._transport.BATCH_CALLS_MIN", 4))
         self.pool = ThreadPoolExecutor(1)
         self.addCleanup(self.pool.shutdown, wait=False)
 
