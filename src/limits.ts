@@ -72,6 +72,9 @@ export const WATCH_PROGRESS_MS = 5_000;
 /** Events that one page of the audit stream shows, when its caller names no limit, and at most. */
 export const AUDIT_ROWS_DEFAULT = 256;
 export const AUDIT_ROWS_MAX = 512;
+/** Holds and waits in one reply of a node, and in one page of a lock's history. */
+export const HISTORY_SPANS_MAX = 256;
+export const HISTORY_PAGE_SPANS_MAX = 1_000;
 /** How long a page of the audit stream may wait for its first event. */
 export const AUDIT_WAIT_MS_MAX = 30_000;
 /** Events that an explain request visits, newest first, and how many it returns. */
@@ -167,6 +170,10 @@ assertLimit(
     (NAME_BYTES_MAX + REQUEST_ID_BYTES_MAX + OWNER_BYTES_MAX + METADATA_BYTES_MAX + 224) <
     FRAME_BYTES_MAX,
   'a page of the audit stream fits a frame, with an actor and a reason in each row',
+);
+assertLimit(
+  HISTORY_SPANS_MAX * (NAME_BYTES_MAX + 2 * METADATA_BYTES_MAX) < FRAME_BYTES_MAX,
+  'a part of a history fits a frame, with metadata and names in each span',
 );
 assertLimit(AUDIT_WAIT_MS_MAX < REQUEST_DEADLINE_MAX_MS, 'a page can wait within its deadline');
 assertLimit(HEARTBEAT_TICKS * 4 < ELECTION_TICKS_MIN, 'three heartbeats may be lost');

@@ -17,7 +17,7 @@ The manual: docs/README.md`;
 
 /** In the order of the help. A new top-level command needs its name here. */
 export const HELP_GROUPS: Readonly<Record<string, readonly string[]>> = {
-  Locks: ['lock', 'get', 'ls', 'explain', 'watch', 'elect', 'lease', 'session', 'guard'],
+  Locks: ['lock', 'get', 'ls', 'explain', 'history', 'watch', 'elect', 'lease', 'session', 'guard'],
   Cluster: [
     'dev',
     'setup',
@@ -27,6 +27,7 @@ export const HELP_GROUPS: Readonly<Record<string, readonly string[]>> = {
     'profile',
     'status',
     'top',
+    'usage',
     'member',
     'shard',
     'transfer',

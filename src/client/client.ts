@@ -17,6 +17,7 @@ import { type CallOptions, checkEnd } from './call-options.js';
 import { Closing } from './closing.js';
 import type { Counters } from './counters.js';
 import { type ExplainQuestion, type Explanation, explain } from './explain.js';
+import { type History, type HistoryQuestion, history } from './history.js';
 import type { LookupView } from './lock-view.js';
 import { checked, markHandled } from './mark-handled.js';
 import { Namespace } from './namespace.js';
@@ -166,6 +167,19 @@ export class Client extends Namespace implements AsyncDisposable {
    */
   explain(question: ExplainQuestion): Promise<Explanation> {
     return markHandled(explain(question, this.#router));
+  }
+
+  /**
+   * Who held and who waited for a lock, or the locks under a prefix, at a time. It asks whichever
+   * member or shard has that part of the past, and names what none has in `gaps`. It needs the
+   * verb `audit`, and `inventory` for processes and metadata. Rejects BAD_REQUEST for a time that
+   * cannot be read, NO_QUORUM if no member answers, and DEADLINE_PASSED.
+   *
+   * @example
+   * const { spans, gaps } = await client.history({ name: 'jobs/nightly', at: '03:12' });
+   */
+  history(question: HistoryQuestion): Promise<History> {
+    return markHandled(history(question, this.#router));
   }
 
   /**

@@ -62,6 +62,7 @@ export {
   type ReleasedGrant,
 } from './errors.js';
 export type { ExplainQuestion, Explanation } from './explain.js';
+export type { History, HistoryGap, HistoryQuestion, HistoryTime } from './history.js';
 export type { InventoryOptions } from './inventory.js';
 export type { HoldState as LeaseState } from './lease/hold.js';
 export type { InOrderOptions } from './lease/in-order.js';
@@ -81,6 +82,7 @@ export type {
   DisabledView,
   EventTermsView,
   EventType,
+  HistorySpan,
   HolderView,
   ListedCaller,
   ListedConnection,

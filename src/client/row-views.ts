@@ -244,6 +244,40 @@ export interface AuditEvent extends LockEvent {
   readonly actorName: string | null;
 }
 
+/** One hold, wait or delay of one lock. */
+export interface HistorySpan extends TermsView {
+  /** A delay keeps the lock taken after a hold. */
+  readonly kind: 'hold' | 'wait' | 'delay';
+  /** The name of the lock. */
+  readonly name: string;
+  /** Of the lease; 0 for a wait that got none. */
+  readonly token: number;
+  /** The revision at which it began. */
+  readonly revision: number;
+  /** When it began, in ms since 1970 by the leader’s clock. */
+  readonly startMs: number;
+  /** When it ended; null if it goes on, or `cause` is unknown. */
+  readonly endMs: number | null;
+  /** From the start to the end, outages included. */
+  readonly durationMs: number | null;
+  /** How it ended, such as released, expired, granted or wait_timeout; null if it goes on. */
+  readonly cause: string | null;
+  /** True if a time was computed from cluster time. */
+  readonly isEstimated: boolean;
+  /** The principal that it belongs to. */
+  readonly principal: number;
+  /** The name that the principal had then. */
+  readonly principalName: string | null;
+  /** Its session. 32 hexadecimal digits. */
+  readonly sessionId: string | null;
+  /** The name of the process; needs the verb inventory. */
+  readonly client: string | null;
+  /** The metadata that its client gave. */
+  readonly metadata: Uint8Array | null;
+  /** With shards: the one whose times, revisions and numbers of principals these are. */
+  readonly shard?: string;
+}
+
 /** A live session. */
 export interface ListedSession {
   /** The id of the session. 32 hexadecimal digits. */

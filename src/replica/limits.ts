@@ -144,6 +144,10 @@ export const WATCH_BYTES_PER_TURN = 2 << 20;
 export const WATCH_BYTES_LEAST = 128;
 /** Pages of the audit stream that one node has not answered. Full: OVERLOADED. */
 export const AUDIT_READS_MAX = 1_024;
+/** History queries that one node has not answered. Full: OVERLOADED. */
+export const HISTORY_QUERIES_MAX = 256;
+/** The history thread waits this long for the caller of a query that is half done. */
+export const HISTORY_RETURN_US = 1_000_000;
 /** Events that one turn visits for audit pages. */
 export const AUDIT_VISITS_MAX = 8_192;
 /** Newest events sampled for hot locks and principals, and how many ranks are reported. */

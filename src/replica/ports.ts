@@ -7,6 +7,7 @@ import type { LockMachine } from '../core/locks/lock-machine.js';
 import type { HardState, Loss } from '../core/raft/effects.js';
 import type { Entry, Message } from '../core/raft/message.js';
 import type { AuditRow } from '../wire/client/audit.js';
+import type { HistoryPart, HistoryPosition } from '../wire/client/history.js';
 import type { PackValue } from '../wire/msgpack/writer.js';
 import type { Origin } from './base/origin.js';
 import type { TokenVerifier } from './base/signed-token.js';
@@ -138,17 +139,65 @@ export interface HistoryPage {
   readonly visits?: number;
 }
 
+/** Asks for the holds, waits and delays of some locks that overlap a range of time. */
+export interface SpanQuery {
+  /** One lock, or with `isPrefix` some prefixes that do not overlap. */
+  readonly names: readonly Uint8Array[];
+  readonly isPrefix: boolean;
+  /** In ms since 1970, both included. */
+  readonly sinceMs: number;
+  readonly untilMs: number;
+  readonly position: HistoryPosition;
+  /** The number of this node's shard. */
+  readonly shard: number;
+}
+
+/** The end of the applied log. */
+export interface LogHead {
+  readonly index: number;
+  /** The last entries up to `index`. All earlier ones are sealed. */
+  readonly unsealed: readonly Uint8Array[];
+  /** The time of day minus the cluster time there. */
+  readonly offsetMs: number;
+  /** False if later entries may be committed. */
+  readonly isCurrent: boolean;
+}
+
+export interface SpanRequest {
+  readonly query: SpanQuery;
+  /** Spans wanted at most. */
+  readonly limit: number;
+  readonly head: Omit<LogHead, 'unsealed'>;
+  /** The data of an applied entry, if it is still in memory. It is valid during the call only. */
+  entryAt(index: number): Uint8Array | undefined;
+}
+
+export interface SpanPage {
+  readonly part: HistoryPart;
+  /** The numbers of the shards that there were in the time that the part covers. */
+  readonly shards: readonly number[];
+  /** The entries and events that were replayed for it. */
+  readonly work: number;
+  /** True if the query is refused, because its locks have too many spans at a time. */
+  readonly hasTooMany?: boolean;
+}
+
 /** Called by a HistoryPort on the main thread, never from inside its methods. */
 export interface HistoryEvents {
-  /** Null: it is not there, and `oldestRevision` has risen above it. */
-  onHistory(readId: number, page: HistoryPage | null): void;
+  /** Null: it cannot be read. `resumesAt` is then the next revision that may be, if one is known. */
+  onHistory(readId: number, page: HistoryPage | null, resumesAt?: number): void;
+  onSpans(page: SpanPage): void;
 }
 
 /** Reads committed events from snapshots and log: long work on another thread. */
 export interface HistoryPort {
-  /** The first readable revision; without a history, one that has no event yet. */
+  /** The first revision after the last gap; without a history, one that has no event yet. */
   readonly oldestRevision: number;
+  /** The first revision before any gap. Absent if that is `oldestRevision`. */
+  readonly earliestRevision?: number;
   read(request: HistoryRequest): void;
+  /** Works on a query for a short time, and then calls onSpans. Only one may be under way. */
+  findSpans(request: SpanRequest): void;
 }
 
 /** Sends to the other replicas. Lossy by contract: raft repeats what matters. */

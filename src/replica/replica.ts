@@ -6,6 +6,7 @@
 import type { ShardState } from '../core/locks/shards/shard-state.js';
 import { type Entry, type Message, MessageKind } from '../core/raft/message.js';
 import type { SyncStatus } from '../views/sync-status.js';
+import { type TenantUsage, tenantsOf } from '../views/usage.js';
 import type { StatusReply } from '../wire/client/query-reply.js';
 import type { MemberRecord } from '../wire/disk/membership-record.js';
 import { AccessGate } from './access/gate.js';
@@ -33,12 +34,15 @@ import type {
   LogEvents,
   SnapshotDraft,
   SnapshotEvents,
+  SpanPage,
 } from './ports.js';
 import { freeResultsRoom } from './quotas/result-throttle.js';
 import { onHistory } from './read/audit.js';
 import { carriesCommit } from './read/freshness.js';
 import { type Health, readHealth, readVerdict, roleOf, type Verdict } from './read/health.js';
+import { onSpans } from './read/history.js';
 import { type NodeReport, readReport } from './read/node-report.js';
+import { usageOfAll } from './read/quota-use.js';
 import { pendingAgeMs, readStatus, readSummary, type Summary } from './read/status.js';
 import { readSyncStatus } from './read/sync-status.js';
 import { onDiscarded, onDraft, onKept } from './snapshot/compaction.js';
@@ -179,6 +183,11 @@ export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
     return readHotSpots(this.state.events);
   }
 
+  /** The tenant that holds most comes first. */
+  tenantUsage(): TenantUsage[] {
+    return tenantsOf(usageOfAll(this.state.machine));
+  }
+
   /** Bytes of the newest snapshot, 0 for none. */
   get snapshotBytes(): number {
     return this.state.compaction.snapshotBytes;
@@ -287,9 +296,14 @@ export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
     this.state.options.turn.soon();
   }
 
-  onHistory(readId: number, page: HistoryPage | null): void {
+  onHistory(readId: number, page: HistoryPage | null, resumesAt = 0): void {
     if (readId === WATCH_READ_ID) onOlder(this.state, page);
-    else onHistory(this.state, readId, page);
+    else onHistory(this.state, readId, page, resumesAt);
+    this.state.options.turn.soon();
+  }
+
+  onSpans(page: SpanPage): void {
+    onSpans(this.state, page);
     this.state.options.turn.soon();
   }
 

@@ -41,6 +41,7 @@ import { WorkMeter } from './quotas/operation-work.js';
 import { Shrinker } from './quotas/shrinker.js';
 import { AuditReads } from './read/audit-reads.js';
 import { Freshness } from './read/freshness.js';
+import { HistoryQueries } from './read/history-queries.js';
 import { PendingReads } from './read/pending-reads.js';
 import { SharedConfigCache } from './read/shared-config-cache.js';
 import { Compaction, DEFAULT_POLICY } from './snapshot/compaction-state.js';
@@ -105,6 +106,7 @@ export class ReplicaState {
   readonly relays = new RelayTable();
   readonly replaced = new Map<Connection, number>();
   readonly audits = new AuditReads();
+  readonly histories = new HistoryQueries();
 
   /** Connections with replies of this turn. */
   readonly dirty: Connection[] = [];

@@ -64,6 +64,8 @@ const COSTS: Readonly<Record<keyof typeof CommandKind, readonly WorkUnit[]>> = {
   ShardExchange: FIXED,
   Top: SCAN,
   DisabledNames: REPLY,
+  History: SCAN,
+  Usage: REPLY,
 
   SessionOpen: FIXED,
   SessionRenew: CHANGE,

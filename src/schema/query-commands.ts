@@ -8,6 +8,7 @@ import {
   CLIENT_NAME_BYTES_MAX,
   CORRELATION_MAX,
   CREDENTIAL_BYTES_MAX,
+  HISTORY_SPANS_MAX,
   LIST_ROWS_DEFAULT,
   LIST_ROWS_MAX,
   NAME_BYTES_MAX,
@@ -461,5 +462,41 @@ export const QUERY_COMMANDS = {
     fields: [PREFIX],
     replyFields: [needed('answer', 'map', 'disabled, cluster_time')],
     http: { method: 'GET', path: '/v1/admin/disabled', answer: 'DisabledNames' },
+  },
+  History: {
+    number: 120,
+    verb: 'audit',
+    meaning:
+      'Returns a part of the holds and waits that overlap a range of time, from this node’s ' +
+      'history. The last four fields before `limit` are those of the previous part’s `next`.',
+    oneOf: ['name', 'prefix'],
+    fields: [
+      ...NAME_OR_PREFIX,
+      needed('since_ms', 'uint', 'the start of the range, in ms since 1970'),
+      optional('until_ms', 'uint', 'its end; default: the end of the log'),
+      optional('revision', 'uint', 'the first revision of an entry; default: the range’s start'),
+      optional('is_open', 'bool', 'true: the spans that are open before that entry'),
+      optional('skip', 'uint', 'the spans at that place that were returned already'),
+      optional('after_revision', 'uint', 'leave out spans that began up to this revision'),
+      optional('limit', 'uint', `spans, 1 to ${HISTORY_SPANS_MAX}, the default`, {
+        min: 1,
+        max: HISTORY_SPANS_MAX,
+      }),
+    ],
+    replyFields: [
+      needed(
+        'answer',
+        'map',
+        'state (more, done, busy, lacks or stale), spans, next, next_ms, created_ms, ' +
+          'is_sole_owner, removed_shards',
+      ),
+    ],
+  },
+  Usage: {
+    number: 121,
+    verb: 'inventory',
+    meaning: 'Returns a page of the principals with what each holds, and the quotas that apply.',
+    fields: [CURSOR],
+    replyFields: [needed('answer', 'map', 'principals, next_cursor')],
   },
 } as const satisfies Record<string, CommandDeclaration>;

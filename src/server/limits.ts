@@ -2,10 +2,17 @@
 
 /** Audit notes that a node keeps until the leader has logged them. Full: counted as dropped. */
 export const NOTES_WAITING_MAX = 4_096;
+/** Tenants that have metrics of their own. The others share one label. */
+export const METRIC_TENANTS_MAX = 50;
 /** Older segments and snapshots that a node retains for the audit stream. */
 export const HISTORY_BYTES_KEPT = 512 << 20;
 /** The history thread exits after being idle this long. */
 export const HISTORY_IDLE_MS = 30_000;
+/** Damage in the history is logged once in this time, however many reads meet it. */
+export const HISTORY_FAULT_LOG_MS = 60_000;
+/** Recent entries, and their bytes, that a history query takes from memory. More: the log is sealed. */
+export const HISTORY_UNSEALED_ENTRIES_MAX = 4_096;
+export const HISTORY_UNSEALED_BYTES_MAX = 1 << 20;
 /** Slots that the memory scrub rehashes per tick. */
 export const MEMORY_SCRUB_SLOTS_PER_TICK = 16;
 /** Default read rate of the disk scrub. */

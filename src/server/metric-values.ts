@@ -1,6 +1,6 @@
 /**
  * A node's metrics, one row each. Names and types are stable, because dashboards and alerts use
- * them. Labels have low cardinality (operations, codes, causes) and never hold a lock name, a
+ * them. Labels have low cardinality (operations, codes, causes, some tenants) and never hold a lock name, a
  * principal or an id.
  */
 
@@ -17,11 +17,13 @@ import { COMMAND_ROWS, commandRow } from '../schema/commands.js';
 import { codeName } from '../schema/errors.js';
 import { LeaseEnd, leaseEndName } from '../schema/events.js';
 import type { ScrubStatus } from '../storage/scrub/scrub-status.js';
+import type { TenantUsage } from '../views/usage.js';
 import { ENCRYPTION_METRICS, type EncryptionStatus } from './disk/encryption.js';
 import { TRANSPORT_METRICS, type TransportReadings } from './security/transport-metrics.js';
 import { WORKLOAD_METRICS, type WorkloadReadings } from './security/workloads/workload-tokens.js';
 import { SHARD_METRICS, SYNC_METRICS } from './shard-metrics.js';
 import { STATUS_METRICS } from './status-metrics.js';
+import { TENANT_METRICS } from './tenant-metrics.js';
 import type { SpanCounts } from './tracing/span-export.js';
 
 /** The inputs that do not come from the replica. */
@@ -32,8 +34,8 @@ export interface NodeReadings {
   readonly scrub: ScrubStatus;
   /** Null for a node that does not encrypt. */
   readonly encryption: EncryptionStatus | null;
-  /** The history was unreadable and now begins at the newest snapshot. */
-  readonly isHistoryGivenUp: boolean;
+  /** A read or a write of the history has failed since the last snapshot or repair. */
+  readonly hasHistoryFailed: boolean;
   /** Null when tracing is off. */
   readonly spans: SpanCounts | null;
   /** ms since each peer was heard last, by node id. */
@@ -62,6 +64,7 @@ export interface MeasuredReplica {
   readonly shards: ShardState;
   summary(): Summary;
   hotSpots(): HotSpots;
+  tenantUsage(): readonly TenantUsage[];
 }
 
 function operationName(kind: number): string {
@@ -277,7 +280,7 @@ const NODE_METRICS: readonly Family<NodeReadings & { pendingAgeMs: number; statu
   gauge('holdfast_circuit_open', '1 while a dependency is considered unavailable.', (node) =>
     labelled('dependency', [
       ['majority', Number(node.status.leaderId === 0)],
-      ['event history', Number(node.isHistoryGivenUp)],
+      ['event history', Number(node.hasHistoryFailed)],
       ['span collector', Number(node.spans?.isFailing === true)],
     ]),
   ),
@@ -298,6 +301,7 @@ export function metricValuesOf(
     ...readFamilies(replica.shards.isSharded ? SHARD_METRICS : [], replica.shards),
     ...readFamilies(replica.shards.isSharded ? SYNC_METRICS : [], replica),
     ...readFamilies(HOT_SPOT_METRICS, replica.hotSpots()),
+    ...readFamilies(TENANT_METRICS, replica.tenantUsage()),
     ...readFamilies(NODE_METRICS, { ...readings, status, pendingAgeMs: replica.pendingAgeMs }),
     ...readFamilies(readings.scrub.isEnabled ? SCRUB_METRICS : [], readings.scrub),
     ...readFamilies(ENCRYPTION_METRICS, readings.encryption),

@@ -270,7 +270,7 @@ export class Node {
     return {
       space,
       historyBytes: history.bytes,
-      isHistoryGivenUp: history.isGivenUp,
+      hasHistoryFailed: history.hasFailed,
       spans: counts && { ...counts, dropped: counts.dropped + (traced?.unfollowed ?? 0) },
       silencesMs: contacts.silencesMs(),
       roundTripsMs: peers.links.roundTripsMs(),

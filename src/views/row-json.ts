@@ -28,7 +28,8 @@ function shown({ type, of }: Property, value: unknown, context: RowContext): unk
   return rows.map((each, index) => valuesJson(of, each, { ...context, index }));
 }
 
-function valuesJson({ properties }: Row, values: Values, context: RowContext): Values {
+/** The JSON of a row that has been unpacked. */
+export function valuesJson({ properties }: Row, values: Values, context: RowContext): Values {
   const json: Record<string, unknown> = {};
   for (const property of properties) {
     const { name, type, isInJson, isSparse } = property;

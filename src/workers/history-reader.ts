@@ -2,35 +2,21 @@
  * Reconstructs old events by replaying the log on a snapshot with the production lock machine, so
  * they equal the original events. It caches a few cursors, so that paging costs one replay.
  */
-import { wordsOf } from '../collections/bytes.js';
-import { LockMachine } from '../core/locks/lock-machine.js';
-import { DigestMode } from '../core/locks/tables/digest-column.js';
+import { messageOf } from '../collections/error-message.js';
+import type { LockMachine } from '../core/locks/lock-machine.js';
 import { hasPrefix } from '../replica/connections/rights.js';
 import { Replayer } from '../replica/snapshot/replay.js';
-import type { Settings } from '../schema/settings.js';
-import type { OptionalKeys } from '../storage/encryption/cipher.js';
-import {
-  type HistoryBase,
-  historyBases,
-  snapshotPaths,
-} from '../storage/history/history-directory.js';
-import { SealedWalk } from '../storage/history/sealed-walk.js';
-import { restoreNow } from '../storage/snapshots/restore.js';
-import { readManifest } from '../storage/snapshots/snapshot-files.js';
+import type { HistoryBase } from '../storage/history/history-directory.js';
+import type { SealedWalk } from '../storage/history/sealed-walk.js';
 import type { AuditRow } from '../wire/client/audit.js';
 import { AuditRows } from '../wire/client/audit-rows.js';
+import { HistoryBases, type HistorySource, isShortage } from './history-bases.js';
 import { HISTORY_CURSORS_MAX, HISTORY_SLICE_MS } from './limits.js';
 
 /** Entries between two checks of the clock. */
 const ENTRIES_PER_CLOCK_CHECK = 16;
 
-export interface HistoryReaderOptions {
-  readonly dataDirectory: string;
-  readonly keys?: OptionalKeys;
-  /** ID_BYTES of the cluster. */
-  readonly clusterId: Uint8Array;
-  /** Settings of the bootstrap record. */
-  readonly settings: Settings;
+export interface HistoryReaderOptions extends HistorySource {
   /** ms; HISTORY_SLICE_MS by default. */
   readonly sliceMs?: number;
 }
@@ -56,9 +42,6 @@ export interface HistoryAnswer {
   readonly shortage: string;
 }
 
-/** System errors that do not indicate disk damage. */
-const SHORTAGES: readonly unknown[] = ['EMFILE', 'ENFILE', 'ENOMEM', 'EAGAIN'];
-
 /** A replayed event that has not been consumed yet. */
 interface KeptEvent {
   readonly revision: number;
@@ -72,14 +55,12 @@ class Cursor {
   private readonly rows = new AuditRows();
   private kept: KeptEvent[] = [];
   private keptAt = 0;
-  private readonly walk: SealedWalk;
 
   constructor(
     private readonly machine: LockMachine,
-    { dataDirectory, keys }: HistoryReaderOptions,
+    private readonly walk: SealedWalk,
   ) {
     this.replayer = new Replayer(machine);
-    this.walk = new SealedWalk(dataDirectory, machine.appliedIndex, keys);
   }
 
   /** Revision of the next event it gives. */
@@ -124,8 +105,12 @@ class Cursor {
 export class HistoryReader {
   /** Most recently used last. */
   private cursors: Cursor[] = [];
+  private cursorsMax = HISTORY_CURSORS_MAX;
 
-  constructor(private readonly options: HistoryReaderOptions) {}
+  constructor(
+    private readonly options: HistoryReaderOptions,
+    private readonly bases = new HistoryBases(options),
+  ) {}
 
   /**
    * Reads events from `from` on for one time slice; null if they are no longer retained. A failure
@@ -137,24 +122,32 @@ export class HistoryReader {
     for (;;) {
       let tried = -1;
       try {
-        const bases = historyBases(this.options.dataDirectory);
-        const base = bases.findLast(({ revision }) => revision < ask.from);
+        const base = this.bases.list().findLast(({ revision }) => revision < ask.from);
         tried = base?.index ?? -1;
-        return this.readFrom(base, ask);
+        const cursor = this.cursorAt(ask.from, base);
+        if (cursor !== null) return this.readFrom(cursor, ask);
+        // An older base leads to the same events as a damaged one.
+        if (base === undefined) return null;
       } catch (error) {
         this.forget();
-        const { code, message } = error as NodeJS.ErrnoException;
-        if (SHORTAGES.includes(code)) return { rows: [], next: ask.from, shortage: message };
+        if (isShortage(error)) return { rows: [], next: ask.from, shortage: messageOf(error) };
         if (tried === failed) throw error;
         failed = tried;
       }
     }
   }
 
-  private readFrom(base: HistoryBase | undefined, ask: HistoryAsk): HistoryAnswer | null {
+  /** The first revision after `from` at which a base begins; 0 if there is none, or it is unknown. */
+  resumesAfter(from: number): number {
+    try {
+      return (this.bases.list().find(({ revision }) => revision >= from)?.revision ?? -1) + 1;
+    } catch {
+      return 0;
+    }
+  }
+
+  private readFrom(cursor: Cursor, ask: HistoryAsk): HistoryAnswer {
     const { from, limit, prefix, within = [prefix], sealedIndex } = ask;
-    const cursor = this.cursorAt(from, base);
-    if (cursor === null) return null;
     const rows: AuditRow[] = [];
     const untilMs = performance.now() + (this.options.sliceMs ?? HISTORY_SLICE_MS);
     let entries = 0;
@@ -170,7 +163,14 @@ export class HistoryReader {
       if (cursor.index >= sealedIndex) break;
       entries += 1;
       if (entries % ENTRIES_PER_CLOCK_CHECK === 0 && performance.now() >= untilMs) break;
-      cursor.step(from);
+      try {
+        cursor.step(from);
+      } catch (error) {
+        // The events before the damage are sound. The next read meets it again.
+        if (cursor.next <= from) throw error;
+        this.forget();
+        break;
+      }
     }
     return { rows, next: Math.max(from, cursor.next), visits, shortage: '' };
   }
@@ -181,37 +181,30 @@ export class HistoryReader {
     this.cursors = [];
   }
 
-  /** The cursor closest before `from`: a cached one, or a new one at `base`. */
+  /** Closes the least recently used cursors, and keeps no more from now on. */
+  keepAtMost(count: number): void {
+    this.cursorsMax = count;
+    for (const gone of this.cursors.splice(0, this.cursors.length - count)) gone.close();
+  }
+
+  /** The cursor closest before `from`: a cached one, or a new one at `base`, if that is sound. */
   private cursorAt(from: number, base: HistoryBase | undefined): Cursor | null {
-    const known = this.cursors
+    let cursor = this.cursors
       .filter(({ next }) => next <= from)
       .reduce<Cursor | null>((best, each) => (best && best.next >= each.next ? best : each), null);
-    if (known === null && base === undefined) return null;
-    let cursor = known;
-    if (cursor === null || (base !== undefined && base.index > cursor.index)) {
-      if (base === undefined) return null;
-      cursor = new Cursor(this.machineAt(base), this.options);
-    }
-    const others = this.cursors.filter((each) => each !== cursor);
-    for (const gone of others.splice(0, others.length - HISTORY_CURSORS_MAX + 1)) gone.close();
-    this.cursors = [...others, cursor];
+    if (base !== undefined && base.index > (cursor?.index ?? -1)) cursor = this.open(base);
+    if (cursor === null) return null;
+    this.cursors = [...this.cursors.filter((each) => each !== cursor), cursor];
+    this.keepAtMost(this.cursorsMax);
     return cursor;
   }
 
-  private machineAt({ index }: HistoryBase): LockMachine {
-    const { clusterId, dataDirectory, settings, keys } = this.options;
-    if (index === 0) return LockMachine.forWorker(settings, wordsOf(clusterId));
-    let fault = '';
-    // The snapshot may move to the history while it is read, so try both paths.
-    for (const directory of snapshotPaths(dataDirectory, index)) {
-      const manifest = readManifest(directory);
-      const found =
-        typeof manifest === 'string'
-          ? manifest
-          : restoreNow(directory, manifest, new Uint32Array(2), keys, DigestMode.OnDemand);
-      if (typeof found !== 'string') return found;
-      fault += `snapshot ${directory}: ${found}. `;
+  private open(base: HistoryBase): Cursor | null {
+    const loading = this.bases.load(base);
+    for (;;) {
+      const step = loading.next();
+      if (step.done === true)
+        return step.value && new Cursor(step.value, this.bases.walkFrom(base));
     }
-    throw new Error(fault);
   }
 }

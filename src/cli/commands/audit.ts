@@ -31,7 +31,7 @@ const PREFIX: OptionSpec = optional('prefix', anyText('PREFIX'), 'only locks wit
 const FROM: OptionSpec = optional(
   'from',
   anyText('REVISION'),
-  'start at this revision; `oldest` starts at the oldest retained one',
+  'start at this revision; `oldest` starts at the oldest one that any member has',
 );
 const LETTERS: OptionSpec = optional(
   'dead-letters',
@@ -51,6 +51,12 @@ const HEADERS: OptionSpec = optional(
 );
 
 function readFrom(text: string): number | 'oldest' {
+  if (/\d[-:/dhms]/.test(text)) {
+    throw new OptionError(
+      '--from',
+      `give a revision, not '${text}'; holdfast history takes a time`,
+    );
+  }
   return text === 'oldest' ? text : parseWhole('--from', text, 1, Number.MAX_SAFE_INTEGER);
 }
 
@@ -64,7 +70,8 @@ async function demandOneShard(layout: LayoutWatch): Promise<void> {
 }
 
 async function show(input: CommandInput): Promise<number> {
-  const [{ oldestOf, openSource, WAIT_MS }, { LayoutWatch }] = await Promise.all([
+  const [{ doubtAbout, oldestOf }, { openSource, WAIT_MS }, { LayoutWatch }] = await Promise.all([
+    import('../../ops/audit-export/stream-start.js'),
     import('../../ops/audit-export/source.js'),
     import('../../ops/audit-export/layout-watch.js'),
   ]);
@@ -81,11 +88,14 @@ async function show(input: CommandInput): Promise<number> {
     const waitMs = isFollowing ? WAIT_MS : 0;
     const given = input.text('from') ?? (isFollowing ? undefined : 'oldest');
     const start = given === undefined ? null : readFrom(given);
-    let from = start === 'oldest' ? await oldestOf(pages) : start;
+    let from =
+      start === 'oldest' ? await oldestOf(pages, (text) => input.output.note(text)) : start;
     let checkedAtMs = performance.now();
     for (let printed = 0, isFirst = true; !signal.aborted; isFirst = false) {
       const page = await pages.page({ prefix, from, limit: AUDIT_ROWS_MAX, waitMs });
       if (page === undefined) break;
+      const doubt = isFirst && typeof start === 'number' ? doubtAbout(String(given), page) : null;
+      if (doubt !== null) input.output.note(doubt);
       // A shard may be added meanwhile, and a prefix hides that event.
       const isDue = (isFirst && pages.isOfShard) || performance.now() - checkedAtMs >= WAIT_MS;
       if (isDue && cluster.shard === undefined) {
@@ -229,8 +239,9 @@ const showCommand: CommandSpec = {
   scope: 'named',
   summary: 'show past and new committed events, with their causes',
   details:
-    'Each line shows the revision, time, lock, event and cause: the command with its request ' +
-    'id and principal, or `by time` for an expiry. The time of day is in UTC, and is followed ' +
+    'Each line shows the revision, time, lock, event, whose lease or wait it is, and the cause: ' +
+    'the command with its request ' +
+    'id and principal, or `by time` for an expiry. For one lock at a time of day, use `history`. The time of day is in UTC, and is followed ' +
     'by the cluster time, which stands still in an outage. An event from before feature level ' +
     '10 has its age in cluster time instead of a time of day. The nodes’ ' +
     '--history-mib limits how many events are kept; asking ' +

@@ -141,7 +141,7 @@ export const quotaCommands: readonly CommandSpec[] = [
     path: ['quota', 'list'],
     scope: 'copy',
     summary: 'list the quotas',
-    details: '`auth principal list` shows what each principal uses.',
+    details: '`usage` shows what each tenant and principal uses.',
     arguments: [],
     options: CLUSTER_OPTIONS,
     examples: [{ args: 'quota list', description: 'all quotas' }],

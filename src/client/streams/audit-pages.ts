@@ -10,6 +10,7 @@ import type { Handshake } from '../../wire/client/handshake.js';
 import { AUDITOR_NAME, isLeader } from '../../wire/client/handshake.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import { type Dial, formatEndpoint } from '../../wire/client/transport.js';
+import type { PackValue } from '../../wire/msgpack/writer.js';
 import { SEEK_BACKOFF_MS, SEEK_BACKOFF_MS_MAX } from '../bounds.js';
 import { type Call, settleWith } from '../connection/call.js';
 import { type Connection, type ConnectionListener, isSilence } from '../connection/connection.js';
@@ -18,6 +19,7 @@ import type { ClientContext } from '../context.js';
 import { asHoldfastError, ErrorCode, HoldfastError } from '../errors.js';
 import type { ClusterAddresses } from '../failover/cluster-addresses.js';
 import type { Finding } from '../failover/search-findings.js';
+import { MemberCalls } from './member-calls.js';
 import { NodeRotation } from './node-rotation.js';
 
 /** One page as the wire has it. */
@@ -44,6 +46,16 @@ export interface PageRequest {
   readonly waitMs: number;
 }
 
+/** Where the stream begins, for the members together. */
+export interface StreamStart {
+  readonly revision: number;
+  /** The members that did not answer, and so may have older events. */
+  readonly silent: readonly number[];
+}
+
+/** The request for a page that says only where the stream begins and ends. */
+export const HEAD: PageRequest = { prefix: '', from: null, limit: 1, waitMs: 0 };
+
 /** Where nodes are, how to reach one, and how long to try. */
 export interface AuditPlan {
   readonly dial: Dial;
@@ -63,6 +75,9 @@ export class AuditPages implements ConnectionListener {
   readonly #node: NodeRotation;
   /** True while a node that answered is left for an address that may lead nowhere. */
   #isExploring = false;
+  /** The member with the oldest events, and the revision from which all members have them. */
+  #keeper: { readonly nodeId: number; readonly until: number } | undefined;
+  #members: MemberCalls | undefined;
   #isOver = false;
   #wake: (() => void) | undefined;
 
@@ -73,11 +88,32 @@ export class AuditPages implements ConnectionListener {
   }
 
   /**
+   * A new member has only what has happened since its snapshot, so every member is asked unless
+   * the first has everything. Resolves and rejects as page() does.
+   */
+  async oldest(): Promise<StreamStart | undefined> {
+    const head = await this.page(HEAD);
+    if (head === undefined || head.oldest <= 1)
+      return head && { revision: head.oldest, silent: [] };
+    this.#members ??= new MemberCalls(this.#context, this.#plan);
+    const ids = await this.#members.ids().catch(() => []);
+    const pages = await Promise.all(ids.map((id) => this.#askMember(id, HEAD)));
+    if (this.#isOver) return undefined;
+    const known = [head.oldest, ...pages.flatMap((page) => page?.oldest ?? [])];
+    const revision = Math.min(...known);
+    const nodeId = ids.find((_, at) => pages[at]?.oldest === revision);
+    if (nodeId !== undefined) this.#keeper = { nodeId, until: Math.max(...known) };
+    return { revision, silent: ids.filter((_, at) => pages[at] === undefined) };
+  }
+
+  /**
    * One page; undefined after close(). Rejects COMPACTED when no node has what is wanted, NO_QUORUM
    * (or the last refusal) when none gave a page within the plan's deadline, and at once with a
    * refusal that no other node would lift.
    */
   async page(request: PageRequest): Promise<WirePage | undefined> {
+    const kept = this.#keeper && (await this.#askKeeper(request, this.#keeper));
+    if (kept !== undefined) return kept;
     const { clock } = this.#context;
     const startedAtMs = clock.nowMs();
     const { addresses, deadlineMs = Number.POSITIVE_INFINITY } = this.#plan;
@@ -90,7 +126,7 @@ export class AuditPages implements ConnectionListener {
         if (this.#isOver) break;
         const error = asHoldfastError(thrown);
         if (error.number === ErrorCode.Compacted) {
-          gone = error;
+          gone = firstResuming(gone, error);
           compacted.add(this.#node.address ?? '');
         } else if (!error.retryable) {
           throw error;
@@ -114,6 +150,7 @@ export class AuditPages implements ConnectionListener {
   close(): void {
     this.#isOver = true;
     this.#node.drop();
+    this.#members?.close();
     this.#wake?.();
   }
 
@@ -131,12 +168,28 @@ export class AuditPages implements ConnectionListener {
     for (const call of calls) call.fail(error);
   }
 
+  /** Behind a balancer, the next connection may never reach the member that has the old events. */
+  async #askKeeper(request: PageRequest, { nodeId, until }: { nodeId: number; until: number }) {
+    const isOld = request.from !== null && request.from < until;
+    const page = isOld ? await this.#askMember(nodeId, { ...request, waitMs: 0 }) : undefined;
+    if (page !== undefined || request.from === null) return page;
+    this.#keeper = undefined;
+    this.#members?.close();
+    this.#members = undefined;
+    return undefined;
+  }
+
+  /** Undefined if the member gives no page, for whatever reason. */
+  async #askMember(nodeId: number, request: PageRequest): Promise<WirePage | undefined> {
+    const reply = this.#members?.ask(nodeId, operationFor(request), SILENCE_MS);
+    return reply?.then((answer) => this.#pageOf(answer)).catch(() => undefined);
+  }
+
   async #ask(request: PageRequest, setbacks: number): Promise<WirePage> {
-    const { prefix, from, limit, waitMs } = request;
+    const { from, waitMs } = request;
     this.#node.monitor.needsLeader = waitMs > 0;
     const connection = this.#node.connection ?? (await this.#open(setbacks === 0));
-    const operation = [CommandKind.Audit, prefix, from, limit, waitMs];
-    const page = this.#pageOf(await connection.request(operation, waitMs + SILENCE_MS));
+    const page = this.#pageOf(await connection.request(operationFor(request), waitMs + SILENCE_MS));
     // A partitioned node would report no events indefinitely, so try the next one.
     if (waitMs > 0 && page.next === from && this.#plan.addresses.all.length > 1) this.#turnAway();
     return page;
@@ -195,6 +248,16 @@ export class AuditPages implements ConnectionListener {
       };
     });
   }
+}
+
+function operationFor({ prefix, from, limit, waitMs }: PageRequest): PackValue[] {
+  return [CommandKind.Audit, prefix, from, limit, waitMs];
+}
+
+/** Of two COMPACTED errors, the one from the node that has events again sooner. */
+function firstResuming(known: HoldfastError | undefined, other: HoldfastError): HoldfastError {
+  const oldestOf = ({ details }: HoldfastError): number => details.oldestRevision ?? 0;
+  return known !== undefined && oldestOf(known) < oldestOf(other) ? known : other;
 }
 
 /** Unless a node has refused the caller, another address may still reach the right cluster. */

@@ -21,6 +21,7 @@ import { viewOf } from '../row-reader.js';
 import type { AuditEvent } from '../row-views.js';
 import { markShard } from '../shards/shard-mark.js';
 import { AuditPages, type AuditPlan, type PageRequest, type WirePage } from './audit-pages.js';
+import { MemberCalls } from './member-calls.js';
 
 /** A consumer's position in the stream. Store it as JSON. */
 export interface AuditCheckpoint {
@@ -46,7 +47,7 @@ export interface AuditPage {
 export interface AuditOptions {
   /** Only locks whose name starts so; absent: all. */
   readonly prefix?: string;
-  /** First revision, or 'oldest': the oldest that is kept. Absent: what happens from now on. */
+  /** First revision, or 'oldest': the oldest that any member keeps. Absent: what happens from now on. */
   readonly from?: number | 'oldest';
   /** Resumes after the page with this checkpoint. Excludes `from` and `prefix`. */
   readonly checkpoint?: AuditCheckpoint;
@@ -112,6 +113,7 @@ export class AuditStreams {
   readonly #context: ClientContext;
   readonly #plan: AuditPlan;
   readonly #streams = new Map<AuditPages, (error: HoldfastError) => void>();
+  readonly #members = new Set<MemberCalls>();
   #isClosed = false;
 
   constructor(context: ClientContext, plan: AuditPlan) {
@@ -149,8 +151,22 @@ export class AuditStreams {
     }
   }
 
+  /** Connections for a query of the history. They last until closeMembers() or close(). */
+  openMembers(): MemberCalls {
+    if (this.#isClosed) throw clientClosed('none');
+    const calls = new MemberCalls(this.#context, this.#plan);
+    this.#members.add(calls);
+    return calls;
+  }
+
+  closeMembers(calls: MemberCalls): void {
+    this.#members.delete(calls);
+    calls.close();
+  }
+
   close(): void {
     this.#isClosed = true;
+    for (const calls of this.#members) this.closeMembers(calls);
     for (const end of this.#streams.values()) end(clientClosed('none'));
   }
 }
@@ -196,8 +212,7 @@ async function startOf(pages: AuditPages, options: AuditOptions): Promise<number
     return (await pages.page({ prefix, from, limit: 1, waitMs: 0 }))?.next ?? null;
   }
   if (from !== 'oldest') return from;
-  const page = await pages.page({ prefix: '', from: null, limit: 1, waitMs: 0 });
-  return page?.oldest ?? null;
+  return (await pages.oldest())?.revision ?? null;
 }
 
 /** The first page from 'oldest'. History may have been cut since `request.from` was learned. */

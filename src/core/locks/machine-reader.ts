@@ -14,6 +14,7 @@ import type { Completion } from './grants/completion.js';
 import type { MachineState, MembersReading } from './machine-state.js';
 import type { Outcome } from './outcome.js';
 import { Claimants } from './queries/claimants.js';
+import { Claims } from './queries/claims.js';
 import type { ListedSession, ListedWait } from './queries/inventory.js';
 import { listSessions, listWaits, type Page, type PageBounds } from './queries/inventory.js';
 import { LockSearch, type SearchCriteria, sessionsOf } from './queries/lock-search.js';
@@ -118,6 +119,9 @@ export class MachineReader {
 
   get claimants(): Claimants {
     return new Claimants(this.state);
+  }
+  get claims(): Claims {
+    return new Claims(this.state);
   }
   /** An estimate of the memory that the tables take. It may differ a little between nodes. */
   get stateBytes(): number {

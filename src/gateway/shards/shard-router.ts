@@ -42,6 +42,7 @@ import {
 } from '../limits.js';
 import { tenantKeyOf } from '../upstream/caller-pools.js';
 import { canGather, GatheredExchange } from './gathered-exchange.js';
+import { HistoryExchange } from './history-exchange.js';
 import type { HopReply } from './hop.js';
 import { SHARD_ID_DIGITS, withShardIds, withShardName } from './ids.js';
 import { ItemLanes } from './item-lanes.js';
@@ -189,6 +190,13 @@ export class ShardRouter {
       if (release !== null) this.watchMerged(arrival, request).finally(release).catch(call.onError);
       return;
     }
+    if (scopeOf(route) === 'all' && map.isSharded && request.shard === null) {
+      const release = this.reserve(arrival, request);
+      const exchange = new HistoryExchange(this.parts, call, caller, request, this.nodeInfo);
+      if (release !== null)
+        this.finish(arrival, exchange, request).finally(release).catch(call.onError);
+      return;
+    }
     const needsMap = name !== null || request.shard !== null || request.idShards.some(Boolean);
     const isEarly = needsMap && !map.isSharded && this.isStarting();
     const destination = isEarly
@@ -261,7 +269,7 @@ export class ShardRouter {
   /** Resolves when the response, or its stream, has ended. */
   private async finish(
     arrival: Arrival,
-    exchange: RoutedExchange | GatheredExchange,
+    exchange: Pick<RoutedExchange, 'shard' | 'lost' | 'run'>,
     request: RoutedRequest,
   ): Promise<void> {
     const { call, route } = arrival;

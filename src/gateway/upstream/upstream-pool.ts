@@ -16,6 +16,7 @@ const TICK_MS = 100;
 export interface LeaderAwareReplica extends LocalReplica {
   readonly leaderId: number;
   readonly leaderAddress: string;
+  readonly reachableMembers: readonly { readonly nodeId: number; readonly client: string }[];
 }
 
 export class UpstreamPool {
@@ -58,6 +59,19 @@ export class UpstreamPool {
       this.ticker ??= setInterval(() => this.tick(), TICK_MS).unref();
     }
     return this.leader.isFull ? null : this.leader;
+  }
+
+  /** The ids of all members, this node's first. */
+  get memberIds(): number[] {
+    const others = this.replica.reachableMembers.map(({ nodeId }) => nodeId);
+    return [...new Set([this.nodeId, ...others])];
+  }
+
+  /** A new connection to another member, which the caller must end. Null if none may be opened. */
+  toMember(nodeId: number): LeaderUpstream | null {
+    const member = this.replica.reachableMembers.find((each) => each.nodeId === nodeId);
+    if (member === undefined || this.forwarding.dials?.forwards.isFull === true) return null;
+    return new LeaderUpstream(nodeId, splitAddress(member.client), this.forwarding, this.caller);
   }
 
   close(): void {

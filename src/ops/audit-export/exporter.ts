@@ -4,7 +4,7 @@
  * then recorded in the checkpoint.
  */
 import { ErrorCode, HoldfastError, isHoldfastError } from '../../client/errors.js';
-import type { WirePage } from '../../client/streams/audit-pages.js';
+import { HEAD, type WirePage } from '../../client/streams/audit-pages.js';
 import type { ShardRecord } from '../../schema/shards/layout.js';
 import type { ClusterOptions } from '../cluster/cluster-options.js';
 import { OptionError } from '../terminal/option-error.js';
@@ -13,7 +13,8 @@ import type { Position } from './checkpoint.js';
 import type { Delivery } from './delivery.js';
 import { endpointsOf, LayoutWatch } from './layout-watch.js';
 import type { Positions } from './positions.js';
-import { type AuditSource, HEAD, oldestOf, openSource, pause, WAIT_MS } from './source.js';
+import { type AuditSource, openSource, pause, WAIT_MS } from './source.js';
+import { doubtAbout, oldestOf } from './stream-start.js';
 
 /** The most events in one delivery. */
 const BATCH_EVENTS = 100;
@@ -105,7 +106,11 @@ export class Exporter {
       throw new OptionError('--from', 'each shard has its own revisions; add --shard');
     }
     positions.demandOneOf([clusterId, ...records.map((record) => record.cluster_id)]);
-    if (from !== null) positions.add({ clusterId, next: from === 'oldest' ? head.oldest : from });
+    const doubt = typeof from === 'number' ? doubtAbout(String(from), head) : null;
+    if (doubt !== null) this.plan.note(doubt);
+    const next = from === 'oldest' ? await oldestOf(pages, this.plan.note) : from;
+    if (from !== null && next === null) return;
+    if (from !== null) positions.add({ clusterId, next });
     this.followLayout();
     this.own = positions.find(clusterId);
     if (records.length > 0 || this.own === undefined) return;
@@ -190,19 +195,27 @@ export class Exporter {
   }
 
   /** With `skipsLost`, skips compacted events. Resolves with undefined when stopped. */
-  private async nextPage(stream: Stream): Promise<WirePage | undefined> {
+  private async nextPage(stream: Stream, isRetry = false): Promise<WirePage | undefined> {
     const { positions, isOnce, skipsLost } = this.plan;
     const { position, source } = stream;
     try {
-      position.next ??= await oldestOf(source.pages);
+      position.next ??= await oldestOf(source.pages, (text) => this.noteOn(stream, text));
       const wanted = { prefix: positions.prefix, from: position.next, limit: BATCH_EVENTS };
       return await source.pages.page({ ...wanted, waitMs: isOnce ? 0 : WAIT_MS });
     } catch (error) {
       if (stream.isRemoved && isHoldfastError(error, 'NO_QUORUM')) return this.abandon(stream);
       if (!skipsLost || !isHoldfastError(error, 'COMPACTED')) throw error;
-      const oldest = await oldestOf(source.pages);
-      this.noteOn(stream, `revisions ${position.next} to ${Number(oldest) - 1} are no longer kept`);
-      position.next = oldest ?? position.next;
+      const start = await source.pages.oldest();
+      if (start === undefined) return undefined;
+      // A balancer may have hidden the member that has the events.
+      const from = position.next ?? 0;
+      if (!isRetry && start.revision <= from) return this.nextPage(stream, true);
+      // After damage, the events go on later than the oldest one.
+      const later = [start.revision, error.details.oldestRevision ?? 0].filter((at) => at > from);
+      if (later.length === 0) throw error;
+      const oldest = Math.min(...later);
+      this.noteOn(stream, `revisions ${position.next} to ${oldest - 1} are no longer kept`);
+      position.next = oldest;
       return this.nextPage(stream);
     }
   }

@@ -11,8 +11,6 @@ import type { ClusterOptions } from '../cluster/cluster-options.js';
 
 /** How long a page request waits for its first event, and how often the shards are looked up. */
 export const WAIT_MS = 5_000;
-/** The request for a page that says only where the stream begins and ends. */
-export const HEAD = { prefix: '', from: null, limit: 1, waitMs: 0 };
 
 export interface AuditSource {
   readonly pages: AuditPages;
@@ -35,10 +33,6 @@ export function openSource(
 ): AuditSource {
   const place = shard && { endpoints: [], cluster: new ClusterPin(shard.cluster_id) };
   return open(true, { ...options, ...place }, signal);
-}
-
-export async function oldestOf(pages: AuditPages): Promise<number | null> {
-  return (await pages.page(HEAD))?.oldest ?? null;
 }
 
 function open(

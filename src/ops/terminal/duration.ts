@@ -4,26 +4,10 @@
  * A number without a unit is refused, since 30 would be half a minute to one reader and 30 ms to
  * another. Only 0 needs no unit.
  */
+import { millisecondsOf } from '../../views/durations.js';
 import { OptionError } from './option-error.js';
 
-/** From the largest to the smallest, which is the order in which they may appear. */
-const UNIT_MS = { d: 86_400_000n, h: 3_600_000n, m: 60_000n, s: 1_000n, ms: 1n };
-const DECIMALS = 6;
-const SCALE = 10n ** BigInt(DECIMALS);
-const PARTS = Object.keys(UNIT_MS).map((unit) => `(?:(\\d{1,12}(?:\\.\\d{1,6})?)${unit})?`);
-const PATTERN = new RegExp(`^(?=.)${PARTS.join('')}$`);
 const WANTED = 'a number with ms, s, m, h or d, such as 250ms, 1.5s or 1m30s';
-
-/** NaN for other text. It sums in integers, because 16.1 * 1000 is not whole in floating point. */
-export function millisecondsOf(text: string): number {
-  const numbers = PATTERN.exec(text === '0' ? '0s' : text)?.slice(1);
-  if (numbers === undefined) return Number.NaN;
-  const scaled = Object.values(UNIT_MS).reduce((sum, unitMs, at) => {
-    const [whole = '', fraction = ''] = (numbers[at] ?? '0').split('.');
-    return sum + BigInt(whole + fraction.padEnd(DECIMALS, '0')) * unitMs;
-  }, 0n);
-  return scaled % SCALE === 0n ? Number(scaled / SCALE) : Number.NaN;
-}
 
 /**
  * Parses a duration such as '1.5s' into whole milliseconds, 0 or more. Throws an OptionError that

@@ -12,13 +12,13 @@ import {
   type SettingRange,
   type Settings,
 } from '../../schema/settings.js';
+import { millisecondsOf } from '../../views/durations.js';
 import {
   type Endpoint,
   parseEndpoint as endpointOf,
   formatEndpoint,
   PORT_MAX,
 } from '../../wire/client/transport.js';
-import { millisecondsOf } from './duration.js';
 import { OptionError, type OptionErrors, orFirstError } from './option-error.js';
 import { inDigits, unquoted } from './typed-value.js';
 

@@ -212,7 +212,7 @@ export async function checkCluster(options: ClusterCheckOptions): Promise<Cluste
     throw new OptionError(option, 'name the HTTP ports of the nodes with --http');
   }
   const http = found.length === 0 ? null : found;
-  // Scrub before reading the streams: a node that hits damage during a read drops its history.
+  // Scrub before reading the streams, so that a repair can remove what they could not read.
   const scrubs =
     http === null ? null : await readScrubs(http, isPassWanted, options, findings, repair);
   const answering = members

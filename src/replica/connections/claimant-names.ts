@@ -25,7 +25,7 @@ interface Names {
 }
 
 /** The start of a printable text; undefined for anything else. */
-function labelOf(bytes: Uint8Array | null): string | undefined {
+export function labelOf(bytes: Uint8Array | null): string | undefined {
   if (bytes === null || bytes.length === 0 || !isPrintable(bytes, 0, bytes.length))
     return undefined;
   if (bytes.length <= CLIENT_NAME_BYTES_MAX) return decodeText(bytes);

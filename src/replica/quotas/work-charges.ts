@@ -13,7 +13,7 @@ import { replyLimit } from './node-quotas.js';
 
 /**
  * The commands whose work has a bucket of its own, with its least rate. The first two keep leases
- * alive, so other debts must not hold them up. The last two scan the events of all tenants, whose
+ * alive, so other debts must not hold them up. The last three scan the events of all tenants, whose
  * number must not cause a refusal.
  */
 const OWN_BUCKETS: ReadonlyMap<number, number> = new Map([
@@ -21,6 +21,7 @@ const OWN_BUCKETS: ReadonlyMap<number, number> = new Map([
   [CommandKind.SessionLeases, BULK_RATE_LEAST],
   [CommandKind.Watch, BULK_RATE_LEAST],
   [CommandKind.Audit, BULK_RATE_LEAST],
+  [CommandKind.History, BULK_RATE_LEAST],
 ]);
 /** This value, in place of a command kind, selects the bucket of ordinary requests. */
 export const ANY_COMMAND = 0;

@@ -17,7 +17,7 @@ import { CommandKind } from '../../schema/commands.js';
 import { snakeCase } from '../../schema/define.js';
 import { OutcomeCode } from '../../schema/errors.js';
 import { SESSION_RESULTS_DEFAULT } from '../../schema/settings.js';
-import { ADMIN_ROLE } from '../../schema/verbs.js';
+import { ADMIN_ROLE, ANONYMOUS } from '../../schema/verbs.js';
 import { encodeFields } from '../../wire/client/reply.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
@@ -29,7 +29,7 @@ import { ADMIN_RULES, hasPrefix } from '../connections/rights.js';
 import { ACCESS_PAGE_BYTES } from '../limits.js';
 import type { ReadContext } from './context.js';
 import { clockMs } from './node-report.js';
-import { quotaUse } from './quota-use.js';
+import { quotaUse, usageOf } from './quota-use.js';
 import { configPage, shardMap, shardStatus } from './shard-reads.js';
 import { readSyncStatus } from './sync-status.js';
 import { top } from './top.js';
@@ -115,6 +115,12 @@ function principals({ machine }: ReadContext, read: PendingRead): Answer {
     const usage = { leases, waits, sessions, results: freeResults + sessionResults };
     return { principal, number, tenant: tenant || null, roles, tokens, usage, login };
   });
+  return { principals: rows, next_cursor: next };
+}
+
+function usage({ machine }: ReadContext, read: PendingRead): Answer {
+  const { rows, next } = page(machine.access, read, 'principal', (name) => usageOf(machine, name));
+  if (read.query.cursor.length === 0) rows.unshift(usageOf(machine, ANONYMOUS));
   return { principals: rows, next_cursor: next };
 }
 
@@ -236,6 +242,7 @@ const READERS = new Map<number, (state: ReadContext, read: PendingRead) => Answe
   [CommandKind.ShardConfig, (state, { query }) => configPage(state, query.position)],
   [CommandKind.ShardSyncStatus, syncStatus],
   [CommandKind.Top, top],
+  [CommandKind.Usage, usage],
   [CommandKind.DisabledNames, disabledNames],
 ]);
 

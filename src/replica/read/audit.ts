@@ -155,8 +155,8 @@ function rowOf(state: ReadContext, revision: number): AuditRow {
 function readHistory(state: ReadContext, read: AuditRead, revision: number): void {
   const { audits, options } = state;
   const history = options.history ?? null;
-  if (history === null || read.next < history.oldestRevision) {
-    refuse(state, read);
+  if (history === null || read.next < (history.earliestRevision ?? history.oldestRevision)) {
+    refuse(state, read, history?.earliestRevision);
     return;
   }
   audits.lastReadId += 1;
@@ -172,7 +172,12 @@ function readHistory(state: ReadContext, read: AuditRead, revision: number): voi
 }
 
 /** Handles the result of a history read. */
-export function onHistory(state: ReadContext, readId: number, page: HistoryPage | null): void {
+export function onHistory(
+  state: ReadContext,
+  readId: number,
+  page: HistoryPage | null,
+  resumesAt: number,
+): void {
   const { audits, options } = state;
   const read = audits.reading.get(readId);
   audits.reading.delete(readId);
@@ -180,7 +185,7 @@ export function onHistory(state: ReadContext, readId: number, page: HistoryPage 
   followAccess(state);
   reviewConnection(state, read.connection);
   if (page === null) {
-    refuse(state, read);
+    refuse(state, read, resumesAt);
     return;
   }
   const rows = page.visits ?? page.next - read.next;
@@ -208,12 +213,21 @@ function give(state: ReadContext, read: AuditRead, rows: readonly AuditRow[]): v
   counters.audit_events_told += shown.length;
 }
 
-/** Replies COMPACTED. */
-function refuse(state: ReadContext, read: AuditRead): void {
+/** Replies COMPACTED, with the first revision after the gap that this node can show. */
+function refuse(state: ReadContext, read: AuditRead, onDisk = 0): void {
   const { connection, correlation } = read;
   const { machine, counters } = state;
   counters.audits_compacted += 1;
   const out = connection.beginItem();
-  encodeCompacted(out, correlation, null, oldestAudited(state), machine.revision);
+  const later = [onDisk, oldestAudited(state), oldestInMemory(state)].filter(
+    (at) => at > read.next,
+  );
+  encodeCompacted(
+    out,
+    correlation,
+    null,
+    Math.min(...later, machine.revision + 1),
+    machine.revision,
+  );
   finishReply(state, connection);
 }

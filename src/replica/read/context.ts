@@ -15,6 +15,7 @@ import type { Compaction } from '../snapshot/compaction-state.js';
 import type { DigestWork } from '../snapshot/digest-work.js';
 import type { AuditReads } from './audit-reads.js';
 import type { Freshness } from './freshness.js';
+import type { HistoryQueries } from './history-queries.js';
 import type { PendingReads } from './pending-reads.js';
 import type { SharedConfigCache } from './shared-config-cache.js';
 
@@ -29,6 +30,7 @@ export interface ReadContext extends AccessContext, MembersContext, FloorContext
   /** The connections that a hello has named as replaced, and when each was last heard then. */
   readonly replaced: Map<Connection, number>;
   readonly audits: AuditReads;
+  readonly histories: HistoryQueries;
   readonly freshness: Freshness;
   readonly attachments: Attachments;
   readonly shrinker: Shrinker;

@@ -29,6 +29,7 @@ import { admitAudit } from './audit.js';
 import { tryConfirm } from './confirm.js';
 import type { ReadContext } from './context.js';
 import { handleHello } from './hello.js';
+import { admitHistory } from './history.js';
 import { answerReport } from './node-report.js';
 import { admitRelay } from './relays.js';
 import { answerClients } from './session-clients.js';
@@ -139,6 +140,10 @@ const HANDLERS_BY_NAME: Record<keyof QueryCommands, Handler> = {
   ShardExchange: answerExchange,
   Top: enqueueRead,
   DisabledNames: enqueueRead,
+  Usage: enqueueRead,
+  // The past is asked for in outages too. The answer then says where this node's log ends.
+  History: (state, read) =>
+    state.raft.leaderId === 0 ? admitHistory(state, read, false) : enqueueRead(state, read),
 };
 
 const HANDLERS: (Handler | undefined)[] = [];

@@ -40,6 +40,7 @@ import { chargeWork, refuseDebtor } from '../quotas/work-charges.js';
 import { answerAccessRead } from './access-reads.js';
 import type { ReadContext } from './context.js';
 import { answerExplain } from './explain.js';
+import { admitHistory } from './history.js';
 import { answerInventory } from './inventory.js';
 import { provenSession, readableSession } from './own-session.js';
 import { runQuery } from './queries.js';
@@ -111,9 +112,13 @@ function answerBounded(state: ReadContext, read: PendingRead): number {
   return cost;
 }
 
-/** A search that has begun runs to its end, or one that costs more than a burst would never end. */
+/**
+ * A search that has begun runs to its end, or one that costs more than a burst would never end. A
+ * history query waits for its debt instead.
+ */
 function mayRefuseDebtor({ connection, query }: PendingRead, row: CommandRow): boolean {
   if (connection.accounts.length === 0 || workUnitsOf(row.number).length === 0) return false;
+  if (row.number === CommandKind.History) return false;
   return !isScanning(query) && !isOperating(row, connection.identity);
 }
 
@@ -125,7 +130,8 @@ function answerAllowed(state: ReadContext, read: PendingRead): number {
   state.counters.reads += 1;
   if (read.query.command === CommandKind.List) return answerList(state, read);
   if (read.query.inventory !== null) return answerInventory(state, read, read.query.inventory);
-  if (!answerAccessRead(state, read)) answerRead(state, read);
+  if (read.query.command === CommandKind.History) admitHistory(state, read, true);
+  else if (!answerAccessRead(state, read)) answerRead(state, read);
   return connection.out.length - before;
 }
 

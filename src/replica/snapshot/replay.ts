@@ -60,13 +60,18 @@ export class Replayer {
 
   constructor(readonly machine: LockMachine) {}
 
-  /** Applies the entry at `index`, the next one; `data` is read during the call only. */
-  apply(index: number, data: Uint8Array): void {
+  /**
+   * Applies the entry at `index`, the next one; `data` is read during the call only. `afterStep`
+   * is called after the expiries with 0, and after each command with its kind.
+   */
+  apply(index: number, data: Uint8Array, afterStep?: (command: number) => void): void {
     const { machine, reader, command, outcome } = this;
     beginEntry(machine, reader, index, data);
+    afterStep?.(0);
     while (reader.next()) {
       decodeLogged(reader, data, command);
       machine.apply(command, outcome);
+      afterStep?.(command.kind);
     }
     machine.endEntry();
   }

@@ -73,7 +73,10 @@ export class NodeDisk {
     });
     this.history = new NodeHistory(
       { ...shared, bytesMax: options.historyBytesMax, freeBytesMin: () => this.space.wantedBytes },
-      { onHistory: (readId, page) => replica().onHistory(readId, page) },
+      {
+        onHistory: (...answer) => replica().onHistory(...answer),
+        onSpans: (page) => replica().onSpans(page),
+      },
     );
     this.snapshots = new NodeSnapshots(
       {
@@ -98,7 +101,7 @@ export class NodeDisk {
       ...options.scrub,
       startMs: firstScrubDelayMs(options.nodeId),
       seal: () => log.seal(),
-      repairHistory: (damaged, request) => this.history.repair(damaged, request),
+      repairHistory: (faults, request) => this.history.repair(faults, request),
       isBehind: () => isNodeBehind(replica()),
       hasSnapshotJob: () => this.snapshots.isBusy,
       logger,

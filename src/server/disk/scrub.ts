@@ -8,7 +8,7 @@ import { Worker } from 'node:worker_threads';
 import { messageOf } from '../../collections/error-message.js';
 import type { Logger } from '../../observe/logger.js';
 import type { OptionalKeys } from '../../storage/encryption/cipher.js';
-import { condemnedBy } from '../../storage/history/history-directory.js';
+import type { HistoryFault } from '../../storage/history/history-directory.js';
 import { FAULT_ROWS, FaultKind, type ScrubFault } from '../../storage/scrub/fault.js';
 import type { ScrubResult } from '../../storage/scrub/scrub-pass.js';
 import type { RepairRequest, ScrubService, ScrubStatus } from '../../storage/scrub/scrub-status.js';
@@ -32,7 +32,7 @@ export interface NodeScrubOptions {
   readonly seal: () => Promise<void>;
   /** Takes these files out of the history; never rejects. */
   readonly repairHistory: (
-    damaged: readonly string[],
+    faults: readonly HistoryFault[],
     repairRequest: RepairRequest,
   ) => Promise<void>;
   /** True while the node has more urgent things to do. */
@@ -181,11 +181,8 @@ export class NodeScrub implements ScrubService {
 
   private async carryOut(repairRequest: RepairRequest): Promise<void> {
     const faults = this.last.faults.filter(({ kind }) => kind === FaultKind.History);
-    const { dataDirectory } = this.options;
-    const files = faults.flatMap(({ file, index }) => condemnedBy(dataDirectory, file, index));
-    const damaged = [...new Set(files)];
-    if (damaged.length > 0 && !this.isClosed)
-      await this.options.repairHistory(damaged, repairRequest);
+    if (faults.length > 0 && !this.isClosed)
+      await this.options.repairHistory(faults, repairRequest);
   }
 
   /** Pauses the thread while the node is behind. */

@@ -129,7 +129,7 @@ export class NodeSnapshots implements SnapshotPort {
         return pool.compact({ ...step, dataDirectory, clusterId, settings, chunkBytes, keys });
       }
       case 'directory':
-        if (step.job === 'publishFetched') await history.beforeInstall();
+        if (step.job === 'publishFetched') await history.beforeInstall(step.index);
         return pool.run(step.job, { dataDirectory, index: step.index, keys });
       case 'drop':
         await history.beforeDrop(step.before);

@@ -45,6 +45,10 @@ export class TracedReplica implements GatewayReplica {
     return this.replica.leaderAddress;
   }
 
+  get reachableMembers(): Replica['reachableMembers'] {
+    return this.replica.reachableMembers;
+  }
+
   verdict(): Verdict {
     return this.replica.verdict();
   }

@@ -3,8 +3,8 @@
  * rename) for the audit stream. A node never needs it to start. Files only move into it, so a
  * reader that looks in the live directories first and here second misses none.
  *
- * Each part appears and disappears by one durable rename, so a crash leaves no gap and no half of a
- * part, which the scrub would report as damage.
+ * Each part appears and disappears by one durable rename, so a crash leaves no half of a part, and
+ * no gap that is not recorded (gaps.ts). The scrub would report either as damage.
  */
 import fs from 'node:fs';
 import path from 'node:path';
@@ -15,6 +15,7 @@ import { listSegments, segmentDirectory } from '../log/segment-files.js';
 import { listSnapshots, removeSnapshot, snapshotPath } from '../snapshots/snapshot-directory.js';
 import { readManifest } from '../snapshots/snapshot-files.js';
 import { syncDirectory } from '../sync-directory.js';
+import { listGaps, removeGap, writeGap } from './gaps.js';
 
 const DATA = 'data.mdb';
 const NOT_RENAMED: readonly unknown[] = ['EBUSY', 'EXDEV', 'ENOSPC', 'EDQUOT'];
@@ -28,11 +29,17 @@ export interface HistoryBase {
   readonly revision: number;
   /** Directory of the snapshot, '' for the initial state. */
   readonly directory: string;
+  /** Cluster time of the state there. */
+  readonly stampMs: number;
+  /** A replay from here must not go beyond this index. */
+  readonly lastIndex: number;
 }
 
 export interface HistoryShape {
-  /** Bases, the oldest first; never empty where a node has served. */
+  /** The bases after the last recorded gap, the oldest first; never empty where a node has served. */
   readonly bases: readonly HistoryBase[];
+  /** The oldest base of all, which may be before a gap. */
+  readonly earliest: HistoryBase | undefined;
   /** Bytes that the directory takes on disk. */
   readonly bytes: number;
 }
@@ -152,18 +159,55 @@ export function snapshotPaths(dataDirectory: string, index: number): readonly st
   );
 }
 
-/** The bases from which entries can be replayed, oldest first. */
+/** True if the entries just before the segment that begins at `first` are known to be missing. */
+export function isRecordedGap(dataDirectory: string, first: number): boolean {
+  return listGaps(historyDirectory(dataDirectory)).includes(first);
+}
+
+/** Durably records that entries before `next` are about to go without being retained. */
+export function recordGap(dataDirectory: string, next: number): void {
+  const history = historyDirectory(dataDirectory);
+  writeGap(history, next);
+  const firsts = historySegments(dataDirectory);
+  for (const older of listGaps(history)) {
+    if (older < next && !firsts.has(older)) removeGap(history, older);
+  }
+}
+
+/** The first index that the log has after it has dropped the segments before `before`. */
+export function firstAfterDrop(dataDirectory: string, before: number): number {
+  return listSegments(logDirectory(dataDirectory)).findLast((first) => first <= before) ?? 1;
+}
+
+/** The index after the last gap that has a base behind it; 0 if there is none. */
+function lastGapOf(dataDirectory: string, newest: number): number {
+  return listGaps(historyDirectory(dataDirectory)).findLast((next) => next <= newest + 1) ?? 0;
+}
+
+/**
+ * The bases from which entries can be replayed, oldest first. A log that a fetched snapshot is
+ * about to replace may end with entries that were never committed, so no replay may enter it.
+ */
 export function historyBases(dataDirectory: string): HistoryBase[] {
+  const bases = findBases(dataDirectory);
+  const gap = lastGapOf(dataDirectory, bases.at(-1)?.index ?? 0);
+  const [logFirst = gap] = listIfThere(logDirectory(dataDirectory));
+  return bases.map((base) => {
+    const isCut = logFirst < gap && base.index + 1 < gap;
+    return { ...base, lastIndex: isCut ? logFirst - 1 : Number.POSITIVE_INFINITY };
+  });
+}
+
+function findBases(dataDirectory: string): Omit<HistoryBase, 'lastIndex'>[] {
   const firstIndex = [...historySegments(dataDirectory).keys()][0] ?? 1;
-  const bases: HistoryBase[] = [];
-  if (firstIndex === 1) bases.push({ index: 0, revision: 0, directory: '' });
+  const bases = firstIndex === 1 ? [{ index: 0, revision: 0, directory: '', stampMs: 0 }] : [];
   const found = [dataDirectory, historyDirectory(dataDirectory)].flatMap(listSnapshots);
   for (const index of [...new Set(found)].sort((left, right) => left - right)) {
     if (index + 1 < firstIndex) continue;
     for (const directory of snapshotPaths(dataDirectory, index)) {
       const manifest = readManifest(directory);
       if (typeof manifest === 'string') continue;
-      bases.push({ index, revision: manifest.revision, directory });
+      bases.push({ index, revision: manifest.revision, directory, stampMs: manifest.stampMs });
       break;
     }
   }
@@ -171,7 +215,10 @@ export function historyBases(dataDirectory: string): HistoryBase[] {
 }
 
 export function readHistory(dataDirectory: string): HistoryShape {
-  return { bases: historyBases(dataDirectory), bytes: bytesBelow(historyDirectory(dataDirectory)) };
+  const all = historyBases(dataDirectory);
+  const gap = lastGapOf(dataDirectory, all.at(-1)?.index ?? 0);
+  const bases = all.filter(({ index }) => index + 1 >= gap);
+  return { bases, earliest: all[0], bytes: bytesBelow(historyDirectory(dataDirectory)) };
 }
 
 /** Bytes that the files below a directory take on disk; a sparse file takes what was written. */
@@ -199,7 +246,7 @@ export function trimHistory(
     const freeBytes = freeBytesIn(fs.statfsSync(dataDirectory));
     const bound = Math.min(bytesMax, freeBytes);
     if (shape.bytes <= bound && bound > 0 && freeBytes >= freeBytesMin) return shape;
-    if (bound === 0 || !dropOldest(dataDirectory, shape.bases)) {
+    if (bound === 0 || !dropOldest(dataDirectory, historyBases(dataDirectory))) {
       wipeHistory(dataDirectory);
       return readHistory(dataDirectory);
     }
@@ -232,36 +279,40 @@ function dropOldest(dataDirectory: string, bases: readonly HistoryBase[]): boole
   return dropped.length + gone.length > 0;
 }
 
-/** The paths to remove for a fault at `index` in `file`; for a gap, all segments before it. */
-export function condemnedBy(dataDirectory: string, file: string, index: number): string[] {
-  const history = historyDirectory(dataDirectory);
-  const firsts = ifThere(() => listSegments(history), []);
-  const own = firsts.find((first) => segmentDirectory(history, first) === file);
-  if (own === undefined || index === 0 || index >= own) return [file];
-  return firsts.filter((first) => first < own).map((first) => segmentDirectory(history, first));
+/** What the scrub has found: `index` is that of the first entry concerned, or 0. */
+export interface HistoryFault {
+  readonly file: string;
+  readonly index: number;
 }
 
 /**
- * Removes damaged paths from the history, and whatever cannot be replayed without them. A damaged
- * segment takes all older ones with it, oldest first, so that no gap opens. Paths outside
- * `history/` are ignored.
+ * Removes the damaged parts of the history, and records the gaps that they and missing segments
+ * leave. Everything that can still be replayed stays. Paths outside `history/` are ignored.
  */
-export async function cutHistory(dataDirectory: string, damaged: readonly string[]): Promise<void> {
+export async function cutHistory(
+  dataDirectory: string,
+  faults: readonly HistoryFault[],
+): Promise<void> {
   const history = historyDirectory(dataDirectory);
-  const isDamaged = (directory: string): boolean =>
-    damaged.some((file) => file === directory || path.dirname(file) === directory);
-  const segments = ifThere(() => listSegments(history), []).map((at) =>
-    segmentDirectory(history, at),
-  );
+  const faultsOf = (directory: string): HistoryFault[] =>
+    faults.filter(({ file }) => file === directory || path.dirname(file) === directory);
   const remove = (part: string): Promise<void> =>
     fs.promises.rm(setAside(part, draftDirectory(dataDirectory)), RECURSIVE);
-  for (const directory of segments.slice(0, segments.findLastIndex(isDamaged) + 1)) {
+  for (const first of ifThere(() => listSegments(history), [])) {
+    const directory = segmentDirectory(history, first);
+    const found = faultsOf(directory);
+    // Missing entries are reported at the sound segment behind them.
+    const isGap = ({ index }: HistoryFault): boolean => index > 0 && index < first;
+    if (found.some(isGap)) recordGap(dataDirectory, first);
+    if (found.every(isGap)) continue;
+    const next = [...historySegments(dataDirectory).keys()].find((each) => each > first);
+    if (next !== undefined) recordGap(dataDirectory, next);
     await remove(directory);
   }
   const bases = new Set(historyBases(dataDirectory).map(({ directory }) => directory));
   for (const index of listSnapshots(history)) {
     const directory = snapshotPath(history, index);
-    if (!bases.has(directory) || isDamaged(directory)) await remove(directory);
+    if (!bases.has(directory) || faultsOf(directory).length > 0) await remove(directory);
   }
 }
 

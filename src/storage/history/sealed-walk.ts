@@ -9,7 +9,7 @@ import { corruptLog } from '../log/log-error.js';
 import { PageDamage } from '../log/pages.js';
 import { RECORD_HEADER_BYTES, RecordHeader } from '../log/record.js';
 import { PageFile, type PageItem } from '../scrub/page-file.js';
-import { historySegments } from './history-directory.js';
+import { historySegments, isRecordedGap } from './history-directory.js';
 
 interface OpenSegment {
   readonly first: number;
@@ -19,6 +19,9 @@ interface OpenSegment {
   readonly file: PageFile;
   readonly items: Iterator<PageItem, void>;
 }
+
+/** The entry is missing for a known reason, which is no damage. */
+export class RecordedGap extends Error {}
 
 export class SealedWalk {
   private readonly header = new RecordHeader();
@@ -30,11 +33,13 @@ export class SealedWalk {
     private readonly dataDirectory: string,
     public index: number,
     private readonly keys?: OptionalKeys,
+    private readonly lastIndex = Number.POSITIVE_INFINITY,
   ) {}
 
-  /** The data of the next entry, valid until the next call. Throws LogError without one. */
+  /** The data of the next entry, valid until the next call. Throws LogError or RecordedGap. */
   next(): Uint8Array {
     const index = this.index + 1;
+    if (index > this.lastIndex) throw new RecordedGap();
     for (;;) {
       const segment = this.segmentOf(index);
       const found = this.recordIn(segment, index);
@@ -44,8 +49,11 @@ export class SealedWalk {
         return found.subarray(RECORD_HEADER_BYTES);
       }
       // A follower may have truncated into a sealed segment and appended to it again.
-      if (!segment.file.hasChanged()) throw corruptLog(segment.segmentPath, found);
+      const hasChanged = segment.file.hasChanged();
       this.close();
+      if (hasChanged) continue;
+      const isGap = found === missing(index) && isRecordedGap(this.dataDirectory, segment.until);
+      throw isGap ? new RecordedGap() : corruptLog(segment.segmentPath, found);
     }
   }
 
@@ -57,9 +65,9 @@ export class SealedWalk {
   /** The record of `index`, or an error message. */
   private recordIn({ first, items }: OpenSegment, index: number): Uint8Array | string {
     const { value: item } = items.next();
-    if (!item) return `the record of index ${index} is missing`;
+    if (!item) return missing(index);
     if (item.kind === 'damage') return `the record of index ${index} cannot be read: ${item.found}`;
-    if (item.key !== index) return `the record of index ${index} is missing`;
+    if (item.key !== index) return missing(index);
     const { header, lastCrc } = this;
     const record = header.open(this.keys, index, item.value);
     const isSound = typeof record !== 'string';
@@ -75,10 +83,14 @@ export class SealedWalk {
   }
 }
 
+function missing(index: number): string {
+  return `the record of index ${index} is missing`;
+}
+
 /** Opens the segment that holds `index`, wherever it is by now. */
 function openSegment(dataDirectory: string, index: number): OpenSegment {
   let tried = '';
-  let fault = `the record of index ${index} is missing`;
+  let fault = missing(index);
   for (;;) {
     const segments = [...historySegments(dataDirectory)];
     const at = segments.findLastIndex(([first]) => first <= index);

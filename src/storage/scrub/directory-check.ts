@@ -6,6 +6,7 @@
 import fs from 'node:fs';
 import { hexOf } from '../../collections/bytes.js';
 import type { OptionalKeys } from '../encryption/cipher.js';
+import { isRecordedGap } from '../history/history-directory.js';
 import { hiddenInGap, hiddenRecords } from '../log/hidden-commit.js';
 import type { OnProgress } from '../progress.js';
 import { tailPath } from '../tail/tail-file.js';
@@ -118,12 +119,13 @@ class DirectoryCheck {
     segmentPaths: readonly SegmentPath[],
     before: ChainPoint | null,
     superseded: number,
+    isRecorded: (first: number) => boolean = () => false,
   ): SegmentChain {
     let point = before ?? startOf(segmentPaths[0]);
     const chain = { first: segmentPaths[0]?.first ?? 0, segments: segmentPaths.length };
     let isHidden = false;
     for (const [at, { first, directory, kind }] of segmentPaths.entries()) {
-      if (first > point.index + 1 && isHidden) {
+      if (first > point.index + 1 && (isHidden || isRecorded(first))) {
         point = { index: first - 1, term: point.term, crc: CRC_UNKNOWN };
       } else if (first !== point.index + 1) {
         if (first <= superseded && first > point.index + 1) {
@@ -288,9 +290,10 @@ export function checkDirectory(
   );
   const kept = listHistory(dataDirectory);
   const own = listLog(dataDirectory);
-  const history = check.checkChain(kept, null, 0);
+  const isRecorded = (first: number): boolean => isRecordedGap(dataDirectory, first);
+  const history = check.checkChain(kept, null, 0, isRecorded);
   const isJoined = kept.length > 0 && own[0]?.first === history.end.index + 1;
-  if (kept.length > 0 && own.length > 0 && !isJoined) {
+  if (kept.length > 0 && own[0] !== undefined && !isJoined && !isRecorded(own[0].first)) {
     const found = `history ends at ${history.end.index}, the log begins at ${own[0]?.first}`;
     check.fault(FaultKind.History, kept.at(-1)!.directory, history.end.index + 1, found);
   }

@@ -8,6 +8,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import type { OptionalKeys } from '../encryption/cipher.js';
 import { findKeysDamage, KEYS_FILE } from '../encryption/keys-file.js';
+import { isRecordedGap } from '../history/history-directory.js';
 import { listSnapshots } from '../snapshots/snapshot-directory.js';
 import { MANIFEST_FILE } from '../snapshots/snapshot-files.js';
 import { FaultKind, isSameFault, type ScrubFault } from './fault.js';
@@ -87,7 +88,7 @@ function* inspectSegment(
   const { first, directory, kind } = segment;
   const report = (index: number, found: string) =>
     faults.push({ kind, file: directory, index, found });
-  if (before !== null && first > before.index + 1) {
+  if (before !== null && first > before.index + 1 && !isRecordedGap(dataDirectory, first)) {
     report(before.index + 1, `${describeMissing(before.index + 1, first - 1)} before this segment`);
   }
   const isNext = before !== null && first === before.index + 1;

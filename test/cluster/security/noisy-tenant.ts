@@ -253,6 +253,7 @@ const LOADS: Partial<Record<keyof typeof Commands, Load>> = {
       revision: tenant.revision,
       limit: limits.AUDIT_ROWS_MAX,
     }),
+  History: fixed(Commands.History, { ...ALL, sinceMs: 0 }),
   Watch: (tenant) => tenant.watch({ snapshot: true }),
   Unwatch: (tenant) => tenant.watch({ revision: tenant.revision }),
   Abandon: (tenant) =>

@@ -14,6 +14,7 @@ import {
   RULE_ROW,
   WAITER_ROW,
 } from '../../../src/schema/rows/lock-rows.js';
+import { SPAN_ROW } from '../../../src/schema/rows/span-rows.js';
 
 export const VIEWS_FILE = 'src/client/row-views.ts';
 
@@ -27,6 +28,7 @@ const VIEWS: Record<string, readonly [row: Row, comment: string, parent?: string
   DisabledView: [RULE_ROW, 'The rule that disables a lock.'],
   LockEvent: [EVENT_ROW, 'One committed event.', 'EventTermsView'],
   AuditEvent: [AUDIT_ROW, 'One committed event, with what caused it.', 'LockEvent'],
+  HistorySpan: [SPAN_ROW, 'One hold, wait or delay of one lock.', 'TermsView'],
   ListedSession: [sessions, 'A live session.'],
   ListedWait: [waits, 'A queued acquire. A set is listed once for each name.', 'WaiterView'],
   ListedCaller: [CALLER, 'The client at the other end of a connection.'],
@@ -35,7 +37,7 @@ const VIEWS: Record<string, readonly [row: Row, comment: string, parent?: string
 };
 
 /** The client adds `shard` to these. The views that extend one of them inherit it. */
-const OF_A_SHARD = ['LockSummary', 'LockEvent', 'ListedSession', 'ListedWait'];
+const OF_A_SHARD = ['LockSummary', 'LockEvent', 'ListedSession', 'ListedWait', 'HistorySpan'];
 const SHARD_FIELD =
   '  /** With shards: the one whose times, revisions and numbers of principals these are. */\n' +
   '  readonly shard?: string;';

@@ -5,6 +5,7 @@ import { AUDIT_ROW, EVENT_ROW } from '../../../src/schema/rows/event-rows.js';
 import { INVENTORY_ROWS } from '../../../src/schema/rows/inventory-rows.js';
 import { OPTIONS } from '../../../src/schema/rows/lease-options.js';
 import { HOLDER_ROW, LOCK_ROW, RULE_ROW, WAITER_ROW } from '../../../src/schema/rows/lock-rows.js';
+import { SPAN_ROW } from '../../../src/schema/rows/span-rows.js';
 import { INVENTORY_KINDS, type InventoryKind } from '../../../src/wire/client/inventory.js';
 import { table } from './markdown-table.js';
 
@@ -95,6 +96,10 @@ export function rowsPage(): string[] {
     'An [event](#event) with the operation that caused it. On the wire, the map follows ' +
       'these elements.',
     rowTable(AUDIT_ROW, EVENT_ROW),
+    '## Span',
+    'One hold, wait or delay in the [history](../guide/history.md) of a lock. Its metadata needs ' +
+      'the verb `inventory`.',
+    rowTable(SPAN_ROW, OPTIONS),
     ...Object.entries(INVENTORY_ROWS).flatMap(([kind, row]) => [
       `## Inventory: ${kind}`,
       `The inventory's kind ${INVENTORY_KINDS[kind as InventoryKind]}.`,

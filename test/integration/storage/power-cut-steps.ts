@@ -71,7 +71,10 @@ const STEPS: Record<string, () => unknown> = {
   'make a key': () => openRedactionKey(data),
   retire,
   trim: () => history.trimHistory(data, 150_000),
-  cut: () => history.cutHistory(data, [segmentDirectory(history.historyDirectory(data), 11)]),
+  cut: () =>
+    history.cutHistory(data, [
+      { file: segmentDirectory(history.historyDirectory(data), 11), index: 11 },
+    ]),
   wipe: () => history.wipeHistory(data),
 };
 for (const [kind, bytes] of Object.entries(SEGMENT_BYTES)) {

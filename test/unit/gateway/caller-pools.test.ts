@@ -6,7 +6,7 @@ import { CommandKind } from '../../../src/schema/commands.js';
 
 t.test('a busy tenant leaves room for other tenants and for its own renewals', async (t) => {
   const silent = { connectionOpened: String, connectionClosed: String, receive: () => true };
-  const replica = { ...silent, leaderId: 1, leaderAddress: '' };
+  const replica = { ...silent, leaderId: 1, leaderAddress: '', reachableMembers: [] };
   const pools = new CallerPools(replica, 1, { clusterId: '', dialPeer: async () => null });
   t.teardown(() => pools.close());
   let tokens = 0;

@@ -27,6 +27,7 @@ async function forward(test: { teardown(end: () => void): unknown }, clusterId: 
   });
   const replica = {
     leaderId: 2,
+    reachableMembers: [],
     leaderAddress: `127.0.0.1:${(server.address() as net.AddressInfo).port}`,
     connectionOpened: () => undefined,
     connectionClosed: () => undefined,

@@ -50,6 +50,13 @@ async function nodeText(): Promise<string> {
   const hotSpots = () => ({ locks: [0.75, 0.25], principals: [1] });
   const replica = {
     meters,
+    tenantUsage: () => [
+      {
+        tenant: 'shop',
+        used: { leases: 3, waits: 1, sessions: 2, results: 4 },
+        quota: { leases: 9 },
+      },
+    ],
     hotSpots,
     shards: shardsOf({ 'eu/': 1 }),
     pendingAgeMs: 7,
@@ -71,7 +78,7 @@ async function nodeText(): Promise<string> {
   const around = {
     space: { freeBytes: 5, ballastBytes: 6 },
     historyBytes: 6,
-    isHistoryGivenUp: true,
+    hasHistoryFailed: true,
     spans: { sent: 7, failed: 8, dropped: 9, isFailing: true },
     roundTripsMs: new Map([[2, 70]]),
     silencesMs: new Map([

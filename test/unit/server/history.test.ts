@@ -7,7 +7,12 @@ import type { HistoryPage, SnapshotEvents } from '../../../src/replica/ports.js'
 import { defaultSettings } from '../../../src/schema/settings.js';
 import { NodeHistory } from '../../../src/server/disk/history.js';
 import { NodeSnapshots, type NodeSnapshotsOptions } from '../../../src/server/disk/snapshots.js';
-import { historyDirectory, keepSegments } from '../../../src/storage/history/history-directory.js';
+import {
+  historyBases,
+  historyDirectory,
+  keepSegments,
+  readHistory,
+} from '../../../src/storage/history/history-directory.js';
 import { openLog } from '../../../src/storage/log/log.js';
 import {
   draftPath,
@@ -25,6 +30,8 @@ const NO_POOL = {
   keepSnapshots: () => Promise.reject(new Error('not asked for')),
   run: () => Promise.reject(new Error('not asked for')),
 };
+
+const NO_EVENTS = { onHistory: () => undefined, onSpans: () => undefined };
 
 t.test('pages come from the log, sealed if needed; damage is reported, not read', async (t) => {
   const dataDirectory = t.testdir({});
@@ -54,7 +61,7 @@ t.test('pages come from the log, sealed if needed; damage is reported, not read'
       bytesMax: 1,
       logger: createLogger('info', {}, { write: (line) => lines.push(line) }),
     },
-    { onHistory: (readId, page) => waiting.get(readId)?.(page) },
+    { onHistory: (readId, page) => waiting.get(readId)?.(page), onSpans: () => undefined },
   );
   t.teardown(() => history.close());
   let lastId = 0;
@@ -94,12 +101,11 @@ t.test('pages come from the log, sealed if needed; damage is reported, not read'
 
   damageEntry(dataDirectory, 30);
   history.onInstalled(); // forgets the places that have read it already
-  t.equal(history.isGivenUp, false);
-  t.equal(await read(1, 101), null);
-  t.equal(history.isGivenUp, true, 'until the next snapshot, or another state');
-  history.onInstalled();
-  t.equal(history.isGivenUp, false);
-  t.match(lines.join('\n'), /history cannot be read/);
+  t.equal(history.hasFailed, false);
+  t.same((await readPage(1, 50, 101))?.next, 30, 'the events before the damage are read');
+  for (const _again of [1, 2]) t.equal(await read(30, 101), null);
+  t.equal(history.hasFailed, true);
+  t.equal(lines.filter((line) => /history cannot be read/.test(line)).length, 1);
 });
 
 t.test('after an install, history begins at the snapshot despite the old log', async (t) => {
@@ -123,7 +129,7 @@ t.test('after an install, history begins at the snapshot despite the old log', a
       bytesMax: 1,
       logger: createLogger('info', {}, { write: () => undefined }),
     },
-    { onHistory: () => undefined },
+    NO_EVENTS,
   );
   t.teardown(() => history.close());
   t.equal(history.oldestRevision, 1);
@@ -133,12 +139,14 @@ t.test('after an install, history begins at the snapshot despite the old log', a
   const { now: stampMs, revision } = machine;
   const named = { clusterId: CLUSTER_ID, index: 50, term: 1, stampMs, revision };
   files.finish({ ...named, digest: machine.digest() });
+  await history.beforeInstall(50);
   publishSnapshot(dataDirectory, files.directory, 50);
   history.onInstalled();
+  t.equal(historyBases(dataDirectory)[0]?.lastIndex, 0, 'no replay enters the old log');
   t.equal(history.oldestRevision, 51, 'the entries before it are about to go');
 });
 
-t.test('a crash while a snapshot is installed leaves no gap in the history', async (t) => {
+t.test('a crash while a snapshot is installed leaves a recorded gap in the history', async (t) => {
   const dataDirectory = t.testdir({});
   const opened = await openLog({
     directory: dataDirectory,
@@ -161,7 +169,7 @@ t.test('a crash while a snapshot is installed leaves no gap in the history', asy
   files.finish({ ...named, digest: machine.digest() });
   const logger = createLogger('info', {}, { write: () => undefined });
   const node = { dataDirectory, clusterId: CLUSTER_ID, settings: defaultSettings(), log, logger };
-  const events = { onHistory: () => undefined };
+  const events = NO_EVENTS;
   const history = new NodeHistory({ ...node, pool: NO_POOL, bytesMax: 1 }, events);
   const lastJob = await new Promise((die) => {
     const pool = {
@@ -172,7 +180,15 @@ t.test('a crash while a snapshot is installed leaves no gap in the history', asy
     new NodeSnapshots(parts as unknown as NodeSnapshotsOptions, {} as SnapshotEvents).fetch(2, 50);
   });
   t.equal(lastJob, 'publishFetched');
-  t.notOk(fs.existsSync(historyDirectory(dataDirectory)));
+  t.strictSame(fs.readdirSync(historyDirectory(dataDirectory)).sort(), [
+    'gap-51',
+    'segment-0000000000000001',
+  ]);
+  t.equal(
+    readHistory(dataDirectory).bases[0]?.revision,
+    0,
+    'without its snapshot it has no effect',
+  );
 });
 
 t.test('a history that was turned off is deleted before the log leaves a gap', async (t) => {
@@ -187,7 +203,7 @@ t.test('a history that was turned off is deleted before the log leaves a gap', a
       bytesMax: 0,
       logger: createLogger('error', {}, { write: (line) => t.fail(line) }),
     },
-    { onHistory: () => undefined },
+    NO_EVENTS,
   );
   t.ok(history.bytes > 0);
   await history.beforeDrop(200);

@@ -13,7 +13,7 @@ for (const shortage of ['files', 'threads']) {
     t.strictSame(stdout.trim().split('\n'), [
       'started',
       'a worker thread could not start',
-      'the history goes on at 1, given up: false',
+      'the history goes on at 1, failed: false',
       'the job is done',
     ]);
   });

@@ -54,7 +54,7 @@ const history = new NodeHistory(
     ...{ dataDirectory, logger, pool, bytesMax: 1, log: { seal: nothing } },
     ...{ clusterId: new Uint8Array(16), settings: defaultSettings() },
   },
-  { onHistory: (_, answer) => void pages.push(answer) },
+  { onHistory: (_, answer) => void pages.push(answer), onSpans: () => undefined },
 );
 const scrub = new NodeScrub({
   ...{ dataDirectory, logger, bytesPerSecond: 1, pauseMs: 1_000_000, startMs: 0 },
@@ -71,7 +71,7 @@ await waitFor('the job to wait', () => isWaiting);
 const prefix = new Uint8Array(0);
 history.read({ readId: 1, from: 1, prefix, limit: 1, appliedIndex: 1, revision: 1 });
 await waitFor('the page', () => pages.length > 0);
-console.log(`the history goes on at ${pages[0]?.next}, given up: ${history.isGivenUp}`);
+console.log(`the history goes on at ${pages[0]?.next}, failed: ${history.hasFailed}`);
 scrub.start();
 await waitFor('the scrub to fail', () => scrub.status.passesFailed === 1);
 

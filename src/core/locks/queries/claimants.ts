@@ -26,12 +26,12 @@ export class Claimants {
     const { state } = this;
     const lock = state.locks.find(name, 0, name.length);
     const lease = lock === NONE ? NONE : holderWithToken(state, lock, token);
-    return lease === NONE ? null : this.read(state.leases, lease);
+    return lease === NONE ? null : readClaimant(this.state, state.leases, lease);
   }
 
   waiter(place: number): Claimant | null {
     const wait = this.state.waits.findPlace(place);
-    return wait === NONE ? null : this.read(this.state.waits, wait);
+    return wait === NONE ? null : readClaimant(this.state, this.state.waits, wait);
   }
 
   /** The oldest holder of the first of these locks that has one. It is safe within an entry. */
@@ -41,18 +41,21 @@ export class Claimants {
     if (lock === undefined) return null;
     const lease = leases.primaryOf(locks.holder[lock] as number);
     const name = store.copyOf(locks.name[lock] as number);
-    return { ...this.read(leases, lease), name, token: leases.token[lease] as number };
-  }
-
-  private read(claims: ClaimTable, row: number): Claimant {
-    const { state } = this;
-    const session = claims.session[row] as number;
     return {
-      principal: claims.principal[row] as number,
-      session,
-      sessionMetadata:
-        session === NONE ? null : copyBytes(state, state.sessions.metadata[session] as number),
-      metadata: copyBytes(state, claims.metadata[row] as number),
+      ...readClaimant(this.state, leases, lease),
+      name,
+      token: leases.token[lease] as number,
     };
   }
+}
+
+export function readClaimant(state: MachineState, claims: ClaimTable, row: number): Claimant {
+  const session = claims.session[row] as number;
+  return {
+    principal: claims.principal[row] as number,
+    session,
+    sessionMetadata:
+      session === NONE ? null : copyBytes(state, state.sessions.metadata[session] as number),
+    metadata: copyBytes(state, claims.metadata[row] as number),
+  };
 }

@@ -114,7 +114,7 @@ function isShown(state: MachineState, lock: number): boolean {
   return !state.locks.isIdleAt(lock);
 }
 
-function startsWith(state: MachineState, lock: number, prefix: Uint8Array): boolean {
+export function startsWith(state: MachineState, lock: number, prefix: Uint8Array): boolean {
   const { store, locks } = state;
   const name = locks.name[lock] as number;
   if (store.lengthOf(name) < prefix.length) return false;

@@ -12,6 +12,7 @@ import {
   RULE_ROW,
   WAITER_ROW,
 } from '../../../schema/rows/lock-rows.js';
+import { SPAN_ROW } from '../../../schema/rows/span-rows.js';
 import { IMPAIRMENTS } from '../../../views/tolerance.js';
 import { FEATURE_LEVEL_JUMP } from '../../../wire/disk/entry.js';
 import { ACCESS_SCHEMAS, NEW_TOKEN } from './access-schemas.js';
@@ -41,6 +42,7 @@ import {
   ELECTION,
   EXPLANATION,
   FOUND_LOCK,
+  HISTORY,
   LAST_REVISION,
   SESSION_LEASES,
 } from './lock-schemas.js';
@@ -219,6 +221,8 @@ const STRUCTURED: Properties = {
     events_left: addedAt(FEATURE_LEVEL_JUMP, COUNT),
     cluster_time: TIME,
   }),
+  Span: rowSchema(SPAN_ROW, { shard: TEXT }, ['shard']),
+  History: HISTORY,
   SessionPage: inventoryPage('sessions'),
   WaitPage: inventoryPage('waits'),
   ConnectionPage: inventoryPage('connections'),

@@ -4,6 +4,7 @@ import { without } from '../../../schema/rows/define.js';
 import { HOLDER_ROW, LOCK_ROW, WAITER_ROW } from '../../../schema/rows/lock-rows.js';
 import { EXPLAIN_CAUSES } from '../../../views/explain/lock.js';
 import { TOPICS } from '../../../views/explain/sentences.js';
+import { GAP_REASONS } from '../../../views/history/page.js';
 import {
   COUNT,
   FLAG,
@@ -115,3 +116,28 @@ export const ELECTION = object(
   },
   [],
 );
+
+const UNIX_MS = { ...COUNT, description: 'ms since 1970' };
+const GAP = object(
+  {
+    since_ms: UNIX_MS,
+    until_ms: UNIX_MS,
+    reason: openEnum(GAP_REASONS),
+    message: TEXT,
+    shard: TEXT,
+  },
+  ['shard'],
+);
+
+export const HISTORY = object({
+  since_ms: UNIX_MS,
+  until_ms: { ...nullable(COUNT), description: 'ms since 1970; null for the present' },
+  spans: listOf(ref('Span')),
+  gaps: { ...listOf(GAP), description: 'the times for which holds and waits may be missing' },
+  created_ms: { ...nullable(COUNT), description: 'when the cluster was created, if in the range' },
+  next_cursor: { ...nullable(TEXT), description: 'null on the last page; others may be empty' },
+  covers_all_shards: {
+    ...FLAG,
+    description: 'false if a shard that was not asked may have had one of the locks',
+  },
+});

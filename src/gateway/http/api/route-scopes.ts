@@ -9,6 +9,7 @@ export const SCOPE_MEANINGS = {
   prefix: 'It covers every name under its prefix, or is refused with CROSS_SHARD.',
   change: 'It changes every shard.',
   sum: 'Its figures cover all shards, except those in `missing_shards`.',
+  all: 'It covers all shards, and names those that it lacks in `gaps`.',
   shard: 'It covers one shard, which the answer names.',
   node: 'It covers one node.',
   none: 'It is the same in every shard.',
@@ -41,6 +42,7 @@ export const ROUTES_BY_SCOPE: Readonly<Record<RouteScope, readonly string[]>> = 
     ...['issuer-set', 'issuer-remove', 'binding-set', 'binding-remove'],
   ],
   sum: ['principals', 'auth-status'],
+  all: ['history'],
   shard: [
     ...['session-open', 'cancel-many', 'audit', 'sessions', 'waits'],
     ...['health', 'traffic', 'transfer', 'shorten-grace', 'shards', 'shard-sync-status'],
@@ -72,6 +74,6 @@ export function namesShard(route: Route): boolean {
     route.id !== 'batch' &&
     route.path.startsWith('/v1/') &&
     !route.path.startsWith('/v1/shards') &&
-    scopeOf(route) !== 'change'
+    !['change', 'all'].includes(scopeOf(route))
   );
 }

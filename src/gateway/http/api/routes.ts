@@ -1,5 +1,5 @@
 /** All HTTP routes: those that the schema declares, and those that only HTTP has. */
-import { ACKNOWLEDGED_SINGLES_MAX } from '../../../limits.js';
+import { ACKNOWLEDGED_SINGLES_MAX, HISTORY_PAGE_SPANS_MAX } from '../../../limits.js';
 import { COMMAND_ROWS, Commands } from '../../../schema/commands.js';
 import type { CommandRow, HttpBinding } from '../../../schema/define.js';
 import { ATTRIBUTION } from '../../../schema/fields.js';
@@ -199,6 +199,27 @@ const EXPLANATIONS = ['session', 'request', 'lease'].map((subject) =>
   ),
 );
 
+const TIME_FORMS = 'such as 03:12, 2h (ago), a date or ISO 8601; in UTC unless it has a zone';
+
+const HISTORY = route(
+  'read',
+  'history',
+  '/v1/history',
+  'Returns the holds and waits that overlap a moment or a range, and the gaps in that answer.',
+  {
+    verb: Commands.History.verb,
+    query: [
+      ...pick(Commands.History, 'name', 'prefix'),
+      optionalParameter('at', 'text', `a moment, ${TIME_FORMS}`),
+      optionalParameter('since', 'text', 'the start of a range; default: an hour before its end'),
+      optionalParameter('until', 'text', 'its end; default: the present'),
+      optionalParameter('limit', 'count', `spans, 1 to ${HISTORY_PAGE_SPANS_MAX}, the default`),
+      optionalParameter('cursor', 'text', 'next_cursor of the previous page, which has the range'),
+    ],
+    answer: 'History',
+  },
+);
+
 /** An election has one leader, of one lock. */
 const NOT_IN_ELECTIONS = ['expected_revision', 'mode', 'permits', 'capacity', 'more_names'];
 
@@ -319,4 +340,5 @@ export const ROUTES: readonly Route[] = [
   ...NODE,
   BATCH,
   CANCEL_SEQUENCES,
+  HISTORY,
 ];

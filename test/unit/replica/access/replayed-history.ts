@@ -1,21 +1,34 @@
 /** The history of a LoneLeader. It replays the log, and answers when the test tells it to. */
 import { LockMachine } from '../../../../src/core/locks/lock-machine.js';
 import { hasPrefix } from '../../../../src/replica/connections/rights.js';
-import type { HistoryPort, HistoryRequest } from '../../../../src/replica/ports.js';
+import type { HistoryPort, HistoryRequest, SpanRequest } from '../../../../src/replica/ports.js';
 import { Replayer } from '../../../../src/replica/snapshot/replay.js';
 import { defaultSettings } from '../../../../src/schema/settings.js';
 import type { AuditRow } from '../../../../src/wire/client/audit.js';
 import { AuditRows } from '../../../../src/wire/client/audit-rows.js';
+import { spansIn } from '../../workers/memory-bases.js';
 import type { LoneLeader } from './lone-leader.js';
 
 export class ReplayedHistory implements HistoryPort {
   oldestRevision = 1;
   readonly requests: HistoryRequest[] = [];
+  readonly queries: SpanRequest[] = [];
   private readonly machine = LockMachine.forWorker(defaultSettings(), new Uint32Array(4));
   private readonly events: { revision: number; name: Uint8Array; row: AuditRow }[] = [];
 
   read(request: HistoryRequest): void {
     this.requests.push(request);
+  }
+
+  findSpans(request: SpanRequest): void {
+    this.queries.push(request);
+  }
+
+  /** Answers the query that is under way, if there is one. */
+  answerQuery({ log, replica }: LoneLeader): void {
+    const request = this.queries.shift();
+    const entries = request && log.map(({ data }) => data);
+    if (request && entries) replica.onSpans(spansIn(entries, request));
   }
 
   /** Answers requests until the node makes no more. Returns their number. */

@@ -56,6 +56,7 @@ async function runTurns(): Promise<void> {
     node.replica.runTimers();
     node.step();
     if (history.requests.length > 0) history.answer(node);
+    history.answerQuery(node);
     for (const [isDone, resolve] of waiting) if (isDone() && waiting.delete(isDone)) resolve();
     await yieldToLoad();
   }

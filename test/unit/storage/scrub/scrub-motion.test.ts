@@ -8,6 +8,7 @@ import {
   keepSegments,
   keepSnapshots,
   readHistory,
+  recordGap,
   trimHistory,
   wipeHistory,
 } from '../../../../src/storage/history/history-directory.js';
@@ -86,11 +87,11 @@ const CHANGES: Record<string, (directory: string) => unknown> = {
   'a retirement': retire,
   'a trim of the history': (directory) => trimHistory(directory, readHistory(directory).bytes - 1),
   'a repair': (directory) =>
-    cutHistory(directory, [segmentDirectory(historyDirectory(directory), 11)]),
+    cutHistory(directory, [{ file: segmentDirectory(historyDirectory(directory), 11), index: 11 }]),
   'the deletion of a snapshot': (directory) => removeOlder(directory, 40),
   'a truncation': (directory) => withLog(directory, (log) => log.truncate(45)),
   'an install': (directory) => {
-    wipeHistory(directory);
+    recordGap(directory, 41);
     withLog(directory, (log) => log.reset(40));
   },
 };

@@ -1,0 +1,100 @@
+/** Loads the states from which the history is replayed, and passes over those that are damaged. */
+import { wordsOf } from '../collections/bytes.js';
+import { messageOf } from '../collections/error-message.js';
+import { LockMachine } from '../core/locks/lock-machine.js';
+import { DigestMode } from '../core/locks/tables/digest-column.js';
+import type { Settings } from '../schema/settings.js';
+import type { OptionalKeys } from '../storage/encryption/cipher.js';
+import {
+  type HistoryBase,
+  historyBases,
+  snapshotPaths,
+} from '../storage/history/history-directory.js';
+import { RecordedGap, SealedWalk } from '../storage/history/sealed-walk.js';
+import { restoreSlices } from '../storage/snapshots/restore.js';
+import { readManifest } from '../storage/snapshots/snapshot-files.js';
+
+export interface HistorySource {
+  readonly dataDirectory: string;
+  readonly keys?: OptionalKeys;
+  /** ID_BYTES of the cluster. */
+  readonly clusterId: Uint8Array;
+  /** Settings of the bootstrap record. */
+  readonly settings: Settings;
+}
+
+/** Long work that yields now and then, so that its caller can interrupt it. */
+export type Sliced<Result> = Generator<unknown, Result>;
+
+/** System errors that do not indicate disk damage. */
+const SHORTAGES: readonly unknown[] = ['EMFILE', 'ENFILE', 'ENOMEM', 'EAGAIN'];
+
+export function isShortage(error: unknown): boolean {
+  return SHORTAGES.includes((error as NodeJS.ErrnoException).code);
+}
+
+export class HistoryBases {
+  /** The indexes of the snapshots that could not be loaded. */
+  private readonly damaged = new Set<number>();
+  private fault = '';
+
+  constructor(private readonly source: HistorySource) {}
+
+  /** Oldest first. */
+  list(): HistoryBase[] {
+    return historyBases(this.source.dataDirectory).filter(({ index }) => !this.damaged.has(index));
+  }
+
+  /** The entries after `base`. The caller must close the result. */
+  walkFrom({ index, lastIndex }: HistoryBase): SealedWalk {
+    return new SealedWalk(this.source.dataDirectory, index, this.source.keys, lastIndex);
+  }
+
+  /** Null if the snapshot is damaged or gone. It is then no longer listed. */
+  *load({ index }: HistoryBase): Sliced<LockMachine | null> {
+    const { clusterId, dataDirectory, settings } = this.source;
+    if (index === 0) return LockMachine.forWorker(settings, wordsOf(clusterId));
+    let fault = '';
+    // The snapshot may move to the history while it is read, so try both paths.
+    for (const directory of snapshotPaths(dataDirectory, index)) {
+      const found = yield* this.restore(directory);
+      if (typeof found !== 'string') return found;
+      fault += `snapshot ${directory}: ${found}. `;
+    }
+    // A snapshot that was dropped meanwhile is no damage.
+    if (this.list().some((base) => base.index === index)) this.fault = fault;
+    this.damaged.add(index);
+    return null;
+  }
+
+  /** Keeps a failure to read for the node's log. Throws it again if it is only a shortage. */
+  note(error: unknown): void {
+    if (isShortage(error)) throw error;
+    if (!(error instanceof RecordedGap)) this.fault = messageOf(error);
+  }
+
+  /** The last damage that was met since the previous call; '' for none. */
+  takeFault(): string {
+    const { fault } = this;
+    this.fault = '';
+    return fault;
+  }
+
+  private *restore(directory: string): Sliced<LockMachine | string> {
+    try {
+      const manifest = readManifest(directory);
+      if (typeof manifest === 'string') return manifest;
+      const seeds = new Uint32Array(2);
+      return yield* restoreSlices(
+        directory,
+        manifest,
+        seeds,
+        this.source.keys,
+        DigestMode.OnDemand,
+      );
+    } catch (error) {
+      if (isShortage(error)) throw error;
+      return messageOf(error);
+    }
+  }
+}

@@ -1,0 +1,242 @@
+/**
+ * Answers one query about the past of some locks, part by part, from one position on. It replays
+ * from the last base before the range, so its cost follows the range and not the whole history.
+ *
+ * Invariant: the parts have every span that overlaps the time up to their `next` position. Where
+ * an entry cannot be read, a part ends before it.
+ */
+import type { ShardState } from '../../core/locks/shards/shard-state.js';
+import type { SpanPage, SpanQuery } from '../../replica/ports.js';
+import { EventKind } from '../../schema/events.js';
+import { SPAN_ROW } from '../../schema/rows/span-rows.js';
+import { liveShards } from '../../schema/shards/layout.js';
+import { summaryUnder } from '../../schema/shards/table.js';
+import type { HistoryBase } from '../../storage/history/history-directory.js';
+import { emptyPart, type HistoryPart, type HistoryPosition } from '../../wire/client/history.js';
+import { packRow } from '../../wire/client/rows.js';
+import type { Sliced } from '../history-bases.js';
+import { HISTORY_OPEN_SPANS_MAX, HISTORY_PART_WORK, HISTORY_SPARE_STATE_BYTES } from '../limits.js';
+import { baseBefore, findEnds, findStarts } from './outer-times.js';
+import { type Moment, type Span, SpanTracker } from './span-tracker.js';
+import type { OnEvent, Replay, TimedEntry, TimedLog } from './timed-log.js';
+
+/** What a job has found, before the node's main thread adds its part. */
+export type Found = Omit<SpanPage, 'work'>;
+/** Yields nothing while it works, and each part but the last, which it returns. */
+type Parts = Generator<unknown, Found>;
+
+/** More spans are open at once than a job may keep. */
+export class TooManySpans extends Error {}
+
+/** The revision that each entry of a replay has reached, and when. */
+type Trail = { readonly revision: number; readonly moment: Moment }[];
+
+/** The number of items at the start of `items` for which `isBefore` holds. */
+function countBefore<Item>(items: readonly Item[], isBefore: (item: Item) => boolean): number {
+  let [low, high] = [0, items.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (isBefore(items[middle] as Item)) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+export class QueryJob {
+  /** The most spans in the next part. */
+  limit = 0;
+  /** A finished part, which the caller takes before it lets the job go on. */
+  found: Found | null = null;
+  private readonly tracker: SpanTracker;
+  private page: Span[] = [];
+  private workBefore = 0;
+  private createdMs = 0;
+  private isSoleOwner = true;
+  private readonly shards = new Set<number>();
+
+  constructor(
+    readonly log: TimedLog,
+    private readonly query: SpanQuery,
+  ) {
+    this.tracker = new SpanTracker(query);
+  }
+
+  /** Returns the last part. Throws TooManySpans. */
+  *run(): Parts {
+    const { position } = this.query;
+    const trail: Trail = [];
+    const replay = yield* this.reach(trail);
+    if (replay === null) return this.lacks(-1);
+    if (!this.isReached(replay)) return this.lacks(replay.machine.appliedIndex, replay.isAtEnd);
+    const { base } = replay;
+    if (base.index === 0 && position.revision === 0) this.createdMs = this.log.timeOf(base);
+    yield* this.begin(replay, trail);
+    if (position.is_open) return yield* this.openSpans(replay, position.skip);
+    const isComplete = yield* this.endedSpans(replay);
+    if (isComplete) return yield* this.openSpans(replay, 0);
+    const next = this.positionAt(replay, false, 0);
+    if (next.revision > position.revision) return this.part('more', next, replay);
+    return this.lacks(replay.machine.appliedIndex, replay.isAtEnd);
+  }
+
+  private firstBase(): HistoryBase | undefined {
+    const { log } = this;
+    const { position, sinceMs } = this.query;
+    if (position.revision > 0) return baseBefore(log, position.revision);
+    const isBefore = (base: HistoryBase): boolean => base.index === 0 || log.timeOf(base) < sinceMs;
+    return log.bases[countBefore(log.bases, isBefore) - 1];
+  }
+
+  /** True if the state is that at the position, or at the start of the range. */
+  private isReached(replay: Replay): boolean {
+    const { position, sinceMs } = this.query;
+    if (position.revision > 0) return replay.machine.revision + 1 >= position.revision;
+    const entry = replay.peek();
+    return entry === null ? replay.isAtEnd && this.log.head.isCurrent : entry.atMs >= sinceMs;
+  }
+
+  /** Replays towards the position, as far as it can. Null if there is no base before it. */
+  private *reach(trail: Trail): Sliced<Replay | null> {
+    let replay: Replay | null = null;
+    while (replay === null) {
+      const base = this.firstBase();
+      if (base === undefined) return null;
+      replay = yield* this.log.replayFrom(base);
+    }
+    const { machine } = replay;
+    while (!this.isReached(replay)) {
+      const entry = replay.peek();
+      if (entry === null) break;
+      replay.apply(entry);
+      if (machine.events.count > 0) trail.push({ revision: machine.revision, moment: replay.last });
+      yield;
+    }
+    return replay;
+  }
+
+  /** Opens the spans of the claims that the state has, and finds when each of them began. */
+  private *begin({ machine, base }: Replay, trail: Trail): Sliced<void> {
+    const { log } = this;
+    const older: Span[] = [];
+    for (const [span, { since, revision }] of this.tracker.begin(machine)) {
+      this.checkOpen();
+      if (revision > base.revision) {
+        const { moment } = trail[countBefore(trail, (each) => each.revision < revision)]!;
+        span.startMs = moment.atMs;
+        span.isEstimated = moment.isEstimated;
+      } else {
+        span.startMs = Math.max(0, since + log.offsetAt(baseBefore(log, revision) ?? log.bases[0]));
+        if (revision > this.query.position.after) older.push(span);
+      }
+      yield;
+    }
+    trail.length = 0;
+    this.noteShards(machine.shards);
+    if (machine.stateBytes <= HISTORY_SPARE_STATE_BYTES) yield* findStarts(log, older);
+  }
+
+  /** Replays the range, and collects the spans that end in it. False if it stops before its end. */
+  private *endedSpans(replay: Replay): Sliced<boolean> {
+    const { log, tracker } = this;
+    const { machine } = replay;
+    const onEvent: OnEvent = (event, command, entry) => {
+      if (event.kind === EventKind.Shards) this.noteShards(machine.shards);
+      tracker.take(machine, event, command, entry);
+    };
+    for (let { skip } = this.query.position; ; ) {
+      const entry = replay.peek();
+      if (entry === null) return replay.isAtEnd && log.head.isCurrent;
+      if (this.isBeyond(replay, entry)) return true;
+      const here = this.positionAt(replay, false, 0);
+      replay.apply(entry, onEvent);
+      this.checkOpen();
+      if (machine.events.count > 0) {
+        yield* this.add(tracker.ended.splice(0), { ...here, skip }, replay);
+        skip = 0;
+        const isLong = log.work - this.workBefore > HISTORY_PART_WORK;
+        if (isLong) this.found = this.part('more', this.positionAt(replay, false, 0), replay);
+      }
+      yield;
+    }
+  }
+
+  private *openSpans(replay: Replay, skip: number): Parts {
+    const here = this.positionAt(replay, true, skip);
+    const { open } = this.tracker;
+    for (const [key, span] of open) if (!this.isWanted(span)) open.delete(key);
+    const spans = [...open.values()].sort((one, other) => one.revision - other.revision);
+    const end = { last: replay.last };
+    yield* findEnds(this.log, replay, this.tracker);
+    yield* this.add(spans, here, end);
+    return this.part('done', here, end);
+  }
+
+  /** Adds the spans of one position to the page, and finishes each part that becomes full. */
+  private *add(all: Span[], here: HistoryPosition, at: Pick<Replay, 'last'>): Sliced<void> {
+    const spans = all.filter((span) => this.isWanted(span));
+    for (let { skip } = here; skip < spans.length; skip += 1) {
+      if (this.page.length >= this.limit) {
+        this.found = this.part('more', { ...here, skip }, at);
+        yield;
+      }
+      this.page.push(spans[skip] as Span);
+    }
+  }
+
+  private isWanted({ revision, startMs, endMs }: Span): boolean {
+    const { position, untilMs } = this.query;
+    return revision > position.after && Math.min(startMs, endMs ?? startMs) <= untilMs;
+  }
+
+  /** A later leader's clock may be behind, so that its entries fall into the range again. */
+  private isBeyond({ machine }: Replay, { atMs, stampMs }: TimedEntry): boolean {
+    const { log } = this;
+    const { untilMs } = this.query;
+    return atMs > untilMs && stampMs + log.offsetAt(log.baseAfter(machine.appliedIndex)) > untilMs;
+  }
+
+  private checkOpen(): void {
+    if (this.tracker.open.size > HISTORY_OPEN_SPANS_MAX) throw new TooManySpans();
+  }
+
+  private noteShards(map: ShardState): void {
+    const { names, isPrefix, shard } = this.query;
+    const owns = (name: Uint8Array): boolean =>
+      isPrefix
+        ? [...summaryUnder(map.tables, name).slots.keys()].every((owner) => owner === map.self)
+        : map.owns(name, 0, name.length);
+    // Until a new shard has the layout, it takes itself for a cluster without shards.
+    this.isSoleOwner &&= map.isSharded ? map.isAttached && names.every(owns) : shard === 0;
+    for (const { number } of liveShards(map)) this.shards.add(number);
+  }
+
+  private positionAt({ machine }: Replay, isOpen: boolean, skip: number): HistoryPosition {
+    const { after } = this.query.position;
+    return { revision: machine.revision + 1, is_open: isOpen, skip, after };
+  }
+
+  private part(state: HistoryPart['state'], next: HistoryPosition, { last }: Pick<Replay, 'last'>) {
+    const { createdMs, isSoleOwner, query } = this;
+    const part = {
+      ...emptyPart(state, next, last.atMs),
+      spans: this.page.map((span) => packRow(SPAN_ROW, span)),
+      created_ms: createdMs > query.sinceMs && query.shard === 0 ? createdMs : 0,
+      is_sole_owner: isSoleOwner,
+    };
+    this.page = [];
+    this.workBefore = this.log.work;
+    return { part, shards: [...this.shards] };
+  }
+
+  /** Names the first base after `index` and after the position. */
+  private lacks(index: number, isAtEnd = false): Found {
+    const { log } = this;
+    const { position } = this.query;
+    const base = isAtEnd
+      ? undefined
+      : log.baseAfter(Math.max(index, this.firstBase()?.index ?? -1));
+    const next = { ...position, revision: (base?.revision ?? -1) + 1, is_open: false, skip: 0 };
+    const nextMs = base === undefined ? 0 : log.timeOf(base);
+    return { part: emptyPart(isAtEnd ? 'stale' : 'lacks', next, nextMs), shards: [] };
+  }
+}

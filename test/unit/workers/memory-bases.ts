@@ -1,0 +1,34 @@
+/** A history without files: the initial state, from which a query replays the entries that it gets. */
+import { LockMachine } from '../../../src/core/locks/lock-machine.js';
+import type { SpanRequest } from '../../../src/replica/ports.js';
+import { defaultSettings, type Settings } from '../../../src/schema/settings.js';
+import type { HistoryBase } from '../../../src/storage/history/history-directory.js';
+import { HistoryBases, type Sliced } from '../../../src/workers/history-bases.js';
+import { QueryRunner, type SpanAnswer } from '../../../src/workers/history-query/query-runner.js';
+
+const INITIAL = { index: 0, revision: 0, directory: '', stampMs: 0, lastIndex: Infinity };
+
+class MemoryBases extends HistoryBases {
+  constructor(private readonly settings: Settings) {
+    super({ dataDirectory: '', clusterId: new Uint8Array(16), settings });
+  }
+
+  override list(): HistoryBase[] {
+    return [INITIAL];
+  }
+
+  override *load(): Sliced<LockMachine> {
+    yield;
+    return LockMachine.forWorker(this.settings, new Uint32Array(4));
+  }
+}
+
+/** The next part of a query's answer. `log` has every entry from the first on. */
+export function spansIn(
+  log: readonly Uint8Array[],
+  { query, limit, head }: Omit<SpanRequest, 'entryAt'>,
+  settings = defaultSettings(),
+): SpanAnswer {
+  const runner = new QueryRunner(new MemoryBases(settings), Infinity);
+  return runner.answer({ query, limit, head: { ...head, unsealed: log.slice(0, head.index) } });
+}
