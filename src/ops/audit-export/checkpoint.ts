@@ -33,9 +33,12 @@ export interface Checkpoint extends Position {
   readonly others?: readonly Position[];
 }
 
+/** Events need the verb audit, so a new file of them is closed to other users. */
+const EVENTS_MODE = 0o640;
+
 /** Appends whole lines durably. Returns the inode of the file that was written. */
 export function appendLines(file: string, lines: readonly string[]): number {
-  const handle = createBeside(file, () => fs.openSync(file, 'a'));
+  const handle = createBeside(file, () => fs.openSync(file, 'a', EVENTS_MODE));
   try {
     fs.writeFileSync(handle, lines.map((line) => `${line}\n`).join(''));
     fs.fsyncSync(handle);

@@ -3,6 +3,8 @@ import type { Json } from '../../views/event-json.js';
 import type { EventJson } from '../../views/json-types.js';
 import { formatEvent } from '../terminal/event-text.js';
 
+const OF_A_PRINCIPAL = /^(granted|queued|left|downgraded|expelled|yield_requested|.*ended)$/;
+
 /** Formats the self-declared actor and the reason, or the number of refusals. */
 function attributionIn(event: Json): string {
   const { asked_by: who, reason, refusals } = event;
@@ -22,13 +24,24 @@ function detailIn({ detail }: Json): string {
   return pairs.length === 0 ? '' : ` [${pairs.join(' ')}]`;
 }
 
+function principalText(number: unknown, name: unknown): string {
+  return name === undefined ? `principal ${number}` : `${name}, principal ${number}`;
+}
+
+/** Whose lease, wait or session it is, unless that principal has caused the event itself. */
+function forWhom({ type, principal, principal_name: name, actor, command }: Json): string {
+  const isOwn = command !== null && principal === actor;
+  return isOwn || !OF_A_PRINCIPAL.test(String(type))
+    ? ''
+    : `, for ${principalText(principal, name)}`;
+}
+
 function byWhom(event: Json): string {
   const { command, actor, actor_name: name } = event;
   if (command === null) return 'by time';
   const request = event['request_id'] ?? event['sequence'];
   const named = request === null ? '' : ` ${request}`;
-  const who = name === undefined ? `principal ${actor}` : `${name}, principal ${actor}`;
-  return `by ${command}${named} of ${who}${detailIn(event)}${attributionIn(event)}`;
+  return `by ${command}${named} of ${principalText(actor, name)}${detailIn(event)}${attributionIn(event)}`;
 }
 
 /**
@@ -36,6 +49,7 @@ function byWhom(event: Json): string {
  * `nowMs`: see formatEvent.
  */
 export function auditLine(event: Json, nowMs: number | null = null): string {
-  const by = event['type'] === 'restored' ? ` (${event['reason']})` : `, ${byWhom(event)}`;
+  const by =
+    event['type'] === 'restored' ? ` (${event['reason']})` : `${forWhom(event)}, ${byWhom(event)}`;
   return `${formatEvent(event as EventJson, nowMs)}${by}`;
 }
