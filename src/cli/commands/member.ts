@@ -16,6 +16,7 @@ import {
 } from '../../ops/cluster/cluster-options.js';
 import { withLeader } from '../../ops/cluster/leader-call.js';
 import { readZones } from '../../ops/cluster/member-zones.js';
+import { onlyCopyWarning } from '../../ops/cluster/only-copy.js';
 import {
   CLUSTER_OPTIONS,
   type CommandInput,
@@ -172,9 +173,18 @@ async function promote(input: CommandInput): Promise<number> {
   return show(input, `node ${nodeId} votes`);
 }
 
+/** Warns before a removal that takes a part of the history away. */
+async function noteOnlyCopy(input: CommandInput, nodeId: number): Promise<void> {
+  const options = readClusterOptions(input);
+  const warning = await onlyCopyWarning(options, await membersOf(options), nodeId);
+  if (warning !== null) input.output.note(`warning: ${warning}`);
+}
+
 async function remove(input: CommandInput): Promise<number> {
   const nodeId = readNodeId('NODE', input.args[0] ?? '');
-  await ask(readClusterOptions(input), MembersAction.Removed, nodeId, readAttribution(input));
+  const attribution = readAttribution(input);
+  await noteOnlyCopy(input, nodeId);
+  await ask(readClusterOptions(input), MembersAction.Removed, nodeId, attribution);
   return show(input, `node ${nodeId} is no member`);
 }
 
@@ -214,6 +224,7 @@ async function replace(input: CommandInput): Promise<number> {
   const isSame = newId === oldId;
   // On a rerun the id may already belong to the new node, and removing that would be permanent.
   const isInTheWay = isSame && !(await tryAdd(options, node, attribution));
+  if (isInTheWay || !isSame) await noteOnlyCopy(input, oldId);
   if (isInTheWay) await ask(options, MembersAction.Removed, oldId, attribution);
   await ask(options, MembersAction.Added, newId, attribution, node);
   input.output.note(`node ${newId} is added and is catching up`);
@@ -283,7 +294,8 @@ export const memberCommands: readonly CommandSpec[] = [
     summary: 'remove a node from the cluster',
     details:
       'The node exits with 78 when it learns of its removal. A leader transfers leadership ' +
-      'first. Exits with 1 (CONFLICT) if the remaining members would have no sound majority.',
+      'first. Exits with 1 (CONFLICT) if the remaining members would have no sound majority. It ' +
+      'warns if the node has history that no other member has.',
     arguments: [NODE],
     options: MEMBER_OPTIONS,
     examples: [
