@@ -16,6 +16,7 @@ import {
 import { formatEvent } from '../../ops/terminal/event-text.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { parseWhole } from '../../ops/terminal/flag-values.js';
+import { partyText } from '../../ops/terminal/history-text.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { callerText } from '../../views/claimant-text.js';
 import type { Json } from '../../views/event-json.js';
@@ -25,6 +26,7 @@ import { capitalized } from '../../views/explain/words.js';
 import type { EventJson } from '../../views/json-types.js';
 import { optionsText } from '../../views/options-text.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
+import { lastHoldOf } from '../last-hold.js';
 import { waiterLine } from './get.js';
 
 /** --request is a sequence number with --session, and a free-form id without it. */
@@ -135,7 +137,10 @@ async function run(input: CommandInput): Promise<number> {
     ifSharded: () => explainInShards(input, options),
   });
   const session = isOfSession ? (input.text('session') ?? null) : null;
-  input.output.result(explanation, explanationLines(explanation, session));
+  const lines = explanationLines(explanation, session);
+  const last = await lastHoldOf(options, explanation);
+  if (last !== null) lines.push(`  Token ${last.fencing_token} was held by ${partyText(last)}.`);
+  input.output.result(last === null ? explanation : { ...explanation, last_hold: last }, lines);
   return ExitCode.Ok;
 }
 
@@ -145,7 +150,8 @@ export const explainCommand: CommandSpec = {
   summary: 'explain why a lock is held or free, or what happened to a request or lease',
   details:
     'Prints a one-word cause for programs, then the holders and their leases, any delay, what ' +
-    'would free the lock, the queue and the latest events. With --lease or --request it explains ' +
+    'would free the lock, the queue and the latest events. With the verb audit it also names the ' +
+    'last holder of a free lock. With --lease or --request it explains ' +
     'why that lease or request does or does not hold the lock. NAME may then be omitted, as long ' +
     'as the nodes retain an event that names the lock. With --session alone it uses the latest ' +
     'events to show whether the session is alive and what it holds and waits for, or how it ' +

@@ -4,6 +4,7 @@ import {
   type CommandInput,
   type CommandSpec,
 } from '../../ops/terminal/command.js';
+import { formatDuration } from '../../ops/terminal/duration.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { defaulted, readFlags, TIME, whole } from '../../ops/terminal/flag-rows.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
@@ -25,22 +26,28 @@ async function run(input: CommandInput): Promise<number> {
   const { operating } = await import('../shards/operating.js');
   const { readBusiest } = await import('../../ops/shards/busiest.js');
   return operating(input, async (set) => {
-    const { busiest, faults } = await readBusiest(set, flags, input.text('shard'));
-    const columns = set.shards.length > 0 ? 4 : 3;
+    const { busiest, faults, spanMs } = await readBusiest(set, flags, input.text('shard'));
+    const columns = set.shards.length > 0 ? 5 : 4;
     const lines = Object.entries(busiest).flatMap(([kind, rows]) => {
       if (rows.length === 0) return ['', `${kind} are shown only with the verb audit`];
-      const cells = rows.map(({ name, events_per_s, share, shards }) => {
+      const cells = rows.map(({ name, events, events_per_s: rate, share, shards }) => {
         return [
           name || "''",
-          events_per_s.toFixed(1),
+          String(events),
+          rate < 1 ? rate.toPrecision(2) : rate.toFixed(1),
           `${Math.round(100 * share)} %`,
           shards.join(),
         ];
       });
-      const table = [[kind, 'events/s', 'share', 'shards'], ...cells];
+      const table = [[kind, 'events', 'events/s', 'share', 'shards'], ...cells];
       return ['', ...formatTable(table.map((row) => row.slice(0, columns)))];
     });
     for (const { message } of faults) input.output.note(message);
+    if (spanMs < flags.windowMs && input.text('window') !== undefined) {
+      input.output.note(
+        `only the newest events are counted, which cover ${formatDuration(spanMs)}`,
+      );
+    }
     const idle = ['no lock has had an event within the window'];
     input.output.result(busiest, busiest.locks.length === 0 ? idle : lines.slice(1));
     return faults.length === 0 ? ExitCode.Ok : ExitCode.Unavailable;

@@ -11,6 +11,7 @@ type Kind = 'locks' | 'prefixes' | 'principals';
 
 export interface Busy {
   readonly name: string;
+  readonly events: number;
   readonly events_per_s: number;
   /** The share of all events, from 0 to 1. */
   readonly share: number;
@@ -25,7 +26,8 @@ function ranking(tops: ReadonlyMap<string, Top>, kind: Kind): Busy[] {
     for (const [name, events] of top[kind]) {
       const rate = (rows.get(name)?.events_per_s ?? 0) + rateOf(events, top);
       const shards = [...(rows.get(name)?.shards ?? []), shard].sort();
-      rows.set(name, { name, events_per_s: rate, share: rate / total, shards });
+      const count = (rows.get(name)?.events ?? 0) + events;
+      rows.set(name, { name, events: count, events_per_s: rate, share: rate / total, shards });
     }
   }
   return [...rows.values()].sort((left, right) => right.events_per_s - left.events_per_s);
@@ -36,7 +38,7 @@ export async function readBusiest(
   set: ShardSet,
   { limit, ...query }: { limit: number; depth: number; windowMs: number },
   only?: string,
-): Promise<{ busiest: Record<Kind, Busy[]>; faults: HoldfastError[] }> {
+): Promise<{ busiest: Record<Kind, Busy[]>; faults: HoldfastError[]; spanMs: number }> {
   const isAsked = (number: number): boolean =>
     (only ?? shardName(set, number)) === shardName(set, number);
   const tops = new Map<string, Top>();
@@ -53,5 +55,6 @@ export async function readBusiest(
   return {
     busiest: { locks: rank('locks'), prefixes: rank('prefixes'), principals: rank('principals') },
     faults,
+    spanMs: Math.min(...[...tops.values()].map(({ span_ms }) => span_ms)),
   };
 }
