@@ -1,6 +1,6 @@
 /** The flags of the client and HTTP ports, which `serve` takes and `dev` passes on to its nodes. */
 import { IO_THREADS_MAX } from '../net/limits.js';
-import { defaulted, oneOf, repeated } from '../ops/terminal/flag-rows.js';
+import { defaulted, oneOf, repeated, toggle } from '../ops/terminal/flag-rows.js';
 import { OptionError } from '../ops/terminal/option-error.js';
 
 const NAME = /^[A-Za-z0-9._-]{1,253}(:\d{1,5})?$/;
@@ -28,6 +28,11 @@ function parseThreads(option: string, text: string): 'auto' | number {
   if (/^\d+$/.test(text) && Number(text) <= IO_THREADS_MAX) return Number(text);
   throw new OptionError(option, `give auto or a number from 0 to ${IO_THREADS_MAX}, not '${text}'`);
 }
+
+export const DASHBOARD_ADMIN = toggle(
+  'dashboard-admin',
+  'allow forced releases from the dashboard, which is otherwise read-only',
+);
 
 export const PORT_FLAGS = {
   ioThreads: defaulted(

@@ -48,7 +48,9 @@ import { makeDirectories } from '../../storage/log/directories.js';
 import { findDirectoryHolder } from '../../storage/log/directory-lock.js';
 import { shellWord } from '../../views/shell-quote.js';
 import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
-import { PORT_FLAGS } from '../port-flags.js';
+import { variableOf, withVariable } from '../encryption-flags.js';
+import { DASHBOARD_ADMIN, PORT_FLAGS } from '../port-flags.js';
+import { switchOf } from '../serve/given.js';
 
 const DATA_DEFAULT = '.holdfast';
 const PORT_MAX = 65_535;
@@ -114,6 +116,16 @@ function readShards(input: CommandInput, root: string): DevShard[] {
   });
 }
 
+/** The nodes do not inherit the variable, so it is read here. Throws OptionError. */
+function isDashboardAdmin(input: CommandInput): boolean {
+  if (DASHBOARD_ADMIN.read(input)) return true;
+  const variable = variableOf(DASHBOARD_ADMIN.name);
+  const text = process.env[variable]?.trim() || 'false';
+  const value = switchOf(text);
+  if (value === undefined) throw new OptionError(variable, `give true or false, not '${text}'`);
+  return value === 'true';
+}
+
 /** The flags of `serve` that every node gets. Throws OptionError. */
 function nodeFlags(input: CommandInput): string[] {
   const settings = input.list('setting');
@@ -125,6 +137,7 @@ function nodeFlags(input: CommandInput): string[] {
     `--http-engine=${httpEngine}`,
     ...httpNames.map((name) => `--http-name=${name}`),
     ...(httpPrefix === '' ? [] : [`--http-prefix=${httpPrefix}`]),
+    ...(isDashboardAdmin(input) ? ['--dashboard-admin'] : []),
     ...settings.map((setting) => `--setting=${setting}`),
   ];
 }
@@ -284,6 +297,7 @@ export const devCommand: CommandSpec = {
     toggle('tls', 'accept only TLS, with a CA and certificates that are created in DIR/certs'),
     toggle('auth', 'require credentials from now on, and print the token in DIR/admin.token'),
     ...Object.values(PORT_FLAGS),
+    withVariable(DASHBOARD_ADMIN),
   ],
   examples: [
     { args: 'dev', description: 'five nodes, clients at 127.0.0.1:7401 to 7405' },

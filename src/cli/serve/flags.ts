@@ -40,7 +40,7 @@ import { HISTORY_BYTES_KEPT, SCRUB_BYTES_PER_SECOND, SCRUB_PAUSE_MS } from '../.
 import { MEMORY_BYTES_LEAST } from '../../server/memory.js';
 import { CONNECTIONS_PER_ADDRESS_MAX } from '../../server/serve-options.js';
 import { KEY_ROWS } from '../encryption-flags.js';
-import { PORT_FLAGS } from '../port-flags.js';
+import { DASHBOARD_ADMIN, PORT_FLAGS } from '../port-flags.js';
 import { parseCollectorUrl } from './span-options.js';
 
 /** Reports of free space and readiness lapse after a second without a heartbeat. */
@@ -90,10 +90,7 @@ export const SERVE_ROWS = {
     'the client port + 100; off if --client, --clients, --peer and --peers are given',
   ),
   ...PORT_FLAGS,
-  dashboardAdmin: toggle(
-    'dashboard-admin',
-    'allow forced releases from the dashboard, which is otherwise read-only',
-  ),
+  dashboardAdmin: DASHBOARD_ADMIN,
   peer: optional(
     'peer',
     ADDRESS,
