@@ -13,14 +13,34 @@ export interface Caller {
   readonly token_id: string | null;
 }
 
+interface ErrorJson {
+  readonly code: string;
+  readonly message: string;
+  readonly outcome: string;
+}
+
 /** Those that are '' or null are left out. */
 export type Parameters = Readonly<Record<string, string | number | null>>;
 
 /** The node has this long to decide a read, and the browser waits somewhat longer. */
 const DEADLINE_MS = 4_000;
+const WRITE_DEADLINE_MS = 20_000;
 const SLACK_MS = 1_000;
 
 export const NO_ANSWER = 'The node does not answer.';
+
+/** An error that the node has answered with. */
+export class NodeError extends Error {
+  readonly code: string;
+  /** True if the request had and will have no effect. */
+  readonly isRefusal: boolean;
+
+  constructor({ code, message, outcome }: ErrorJson) {
+    super(`${code}: ${message}`);
+    this.code = code;
+    this.isRefusal = outcome === 'none';
+  }
+}
 
 /** `?a=1`, or '' without parameters. */
 export function queryOf(parameters: Parameters): string {
@@ -43,8 +63,8 @@ async function bodyOf<Value>(response: Response): Promise<Value> {
   // A proxy answers for a stopped node with a page of its own.
   const body: unknown = await response.json().catch(() => null);
   if (response.ok && body !== null) return body as Value;
-  const { error } = (body ?? {}) as { error?: { code: string; message: string } };
-  throw new Error(error ? `${error.code}: ${error.message}` : `HTTP status ${response.status}.`);
+  const { error } = (body ?? {}) as { error?: ErrorJson };
+  throw error ? new NodeError(error) : new Error(`HTTP status ${response.status}.`);
 }
 
 /** Rejects with a message for the user. The parameter `shard` chooses the shard that answers. */
@@ -60,8 +80,14 @@ export async function read<Value>(
 
 /** A request with the same `key` has no second effect. */
 export async function post<Value>(path: string, body: object, key: string): Promise<Value> {
-  const headers = { ...tokenHeaders(), 'content-type': 'application/json', 'idempotency-key': key };
-  const init = { method: 'POST', headers, body: JSON.stringify(body) };
+  const headers = {
+    ...tokenHeaders(),
+    'content-type': 'application/json',
+    'idempotency-key': key,
+    'holdfast-deadline-ms': String(WRITE_DEADLINE_MS),
+  };
+  const signal = AbortSignal.timeout(WRITE_DEADLINE_MS + SLACK_MS);
+  const init = { method: 'POST', headers, signal, body: JSON.stringify(body) };
   return bodyOf(await send(path, init));
 }
 

@@ -1,30 +1,29 @@
 /**
  * The force-release form. Without --dashboard-admin it shows the CLI command instead.
  *
- * The token and the idempotency key are fixed when the form opens, so a retry has no second effect
- * and a later holder is not affected. Only the choice of all holders includes later ones.
+ * The token is fixed when the form opens, so a later holder is not affected. Only the choice of all
+ * holders includes later ones.
  */
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { holdfastCommand, PLACEHOLDER, printable } from '../../views/shell-quote.js';
 import type { Element, Submitted, Typed } from '../browser.js';
 import { html } from '../markup.js';
-import { problemOf } from '../node.js';
 import { Needs } from '../rights.js';
-import { type Forced, forceRelease, hasPath, type Lock } from './requests.js';
+import type { ClientNames } from '../sessions/client-names.js';
+import { type Attempt, send, type Target, type Why } from './force-attempt.js';
+import { namesOf } from './owner.js';
+import { type Forced, type Holder, hasPath, type Lock } from './requests.js';
 
-/** The token and the idempotency key, fixed when the form opens. */
-interface Target {
-  /** Null for every holder and delay. */
-  readonly token: number | null;
-  readonly key: string;
-  /** The lock as it was then. */
-  readonly lock: Lock;
-}
+/** The characters of a holder's names that fit the choice. */
+const NAMES_LENGTH_MAX = 60;
+const PENDING = 'Waiting for the answer. A request that was sent cannot be cancelled.';
 
-/** crypto.randomUUID is not available on a page that is served over plain HTTP. */
-function newKey(): string {
-  const bytes = crypto.getRandomValues(new Uint8Array(16));
-  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
+interface Editing {
+  readonly attempt: Attempt;
+  readonly why: Why;
+  readonly clients: ClientNames;
+  onChange(attempt: Attempt | null): void;
+  onType(why: Why): void;
 }
 
 function isTaken({ holder, delay }: Lock): boolean {
@@ -60,19 +59,26 @@ function Done({ target, forced }: { target: Target; forced: Forced }) {
   </p>`;
 }
 
+function optionText(holder: Holder, clients: ClientNames): string {
+  const names = new Set(namesOf(holder, clients).map(([, text]) => printable(text)));
+  const who = [...[...names].join(', ')].slice(0, NAMES_LENGTH_MAX).join('');
+  return `Token ${holder.fencing_token} ${who}`;
+}
+
 /** Says what the form ends, with a choice if the lock has several holders or a delay. */
-function Choice({ target, onChoose }: { target: Target; onChoose: (target: Target) => void }) {
-  const { token, lock } = target;
+function Choice({ attempt, clients, onChange }: Editing) {
+  const { token, lock } = attempt.target;
   const chosen = lock.holders.filter((holder) => token === null || holder.fencing_token === token);
   const sets = chosen.some((holder) => holder.set_size) && ' A set ends on all its locks.';
-  const onChange = ({ currentTarget: { value } }: Typed): void =>
-    onChoose({ lock, token: value === 'all' ? null : Number(value), key: newKey() });
+  const onChoose = ({ currentTarget: { value } }: Typed): void =>
+    onChange({ target: { lock, token: value === 'all' ? null : Number(value) } });
   const choice = html`<label>What to end
-    <select name="token" value=${token ?? 'all'} onChange=${onChange}>
-      ${lock.holders.map(({ fencing_token: own, owner, metadata }) => {
-        const who = printable(owner ?? metadata ?? '').slice(0, 40);
-        return html`<option value=${own}>Token ${own} ${who}</option>`;
-      })}
+    <select name="token" value=${token ?? 'all'} disabled=${attempt.key !== undefined}
+      onChange=${onChoose}>
+      ${lock.holders.map(
+        (holder) =>
+          html`<option value=${holder.fencing_token}>${optionText(holder, clients)}</option>`,
+      )}
       <option value="all">All holders and delays</option>
     </select>
   </label>`;
@@ -83,66 +89,73 @@ function Choice({ target, onChoose }: { target: Target; onChoose: (target: Targe
   return html`${lock.holder && !hasOneLease(lock) && choice}<p>${what}${sets}</p>`;
 }
 
-function Form({ lock }: { lock: Lock }) {
-  const [target, setTarget] = useState<Target | null>(null);
-  const [actor, setActor] = useState('');
-  const [reason, setReason] = useState('');
-  const [problem, setProblem] = useState('');
-  const [forced, setForced] = useState<Forced | null>(null);
+function Failure({ text }: { text: string | undefined }) {
+  return text && html`<p class="notice critical" id="problem" role="alert">${printable(text)}</p>`;
+}
+
+function Form(shown: Editing) {
+  const { attempt, why, onChange, onType } = shown;
+  const { target, isPending = false } = attempt;
   const first = useRef<Element>(null);
-  useEffect(() => first.current?.focus(), [target === null]);
-  const send = async ({ token, key }: Target): Promise<void> => {
-    setProblem('');
-    try {
-      setForced(await forceRelease(lock.name, { token, actor, reason, key }));
-    } catch (error) {
-      setProblem(problemOf(error));
-    }
-  };
-  const close = (): void => {
-    setForced(null);
-    setTarget(null);
-    setProblem('');
-  };
-  if (target !== null && forced !== null) {
-    const again = html`<button class="link" id="again" onClick=${close}>Release another…</button>`;
-    return html`<${Done} target=${target} forced=${forced} />${isTaken(lock) && again}`;
-  }
-  if (target === null) {
-    if (!isTaken(lock)) return html``;
-    const token = lock.holder?.fencing_token ?? null;
-    const onOpen = (): void => setTarget({ token, key: newKey(), lock });
-    return html`<button class="button danger" id="force" onClick=${onOpen}>
-      Release by force…
-    </button>`;
-  }
+  useEffect(() => first.current?.focus(), []);
+  const given = { actor: why.actor.trim(), reason: why.reason.trim() };
+  const isComplete = given.actor !== '' && given.reason !== '';
   const onSubmit = (event: Submitted): void => {
     event.preventDefault();
-    void send(target);
+    if (isComplete && !isPending) void send(attempt, given, onChange);
   };
-  const isComplete = actor !== '' && reason !== '';
+  const isFixed = attempt.key !== undefined;
+  // A button that became `disabled` would lose the focus.
   return html`<form id="force-form" onSubmit=${onSubmit}>
-    <${Choice} target=${target} onChoose=${setTarget} />
+    <${Choice} ...${shown} />
     <label>Your name
-      <input name="actor" ref=${first} value=${actor} maxlength="128"
-        onInput=${(event: Typed) => setActor(event.currentTarget.value)} />
+      <input name="actor" ref=${first} value=${why.actor} maxlength="128" readonly=${isFixed}
+        onInput=${(event: Typed) => onType({ ...why, actor: event.currentTarget.value })} />
     </label>
     <label>Reason, for the audit log
-      <input name="reason" value=${reason} maxlength="1024"
-        onInput=${(event: Typed) => setReason(event.currentTarget.value)} />
+      <input name="reason" value=${why.reason} maxlength="1024" readonly=${isFixed}
+        onInput=${(event: Typed) => onType({ ...why, reason: event.currentTarget.value })} />
     </label>
-    <button class="button danger" disabled=${!isComplete}>
+    <button class="button danger" disabled=${!isComplete} aria-disabled=${isPending}>
       Release ${target.token === null ? 'all' : `token ${target.token}`} by force
     </button>
-    ${' '}<button class="link" type="button" onClick=${close}>Cancel</button>
-    ${problem && html`<p class="notice critical" id="problem" role="alert">${problem}</p>`}
+    ${' '}<button class="link" type="button" disabled=${isPending} onClick=${() => onChange(null)}>
+      ${isFixed && !isPending ? 'Close' : 'Cancel'}
+    </button>
+    ${isPending && html`<p class="notice info" role="status">${PENDING}</p>`}
+    <${Failure} text=${attempt.problem} />
   </form>`;
 }
 
+/** The button, then the form, then the result. */
+function Steps({ lock, clients }: { lock: Lock; clients: ClientNames }) {
+  const [attempt, setAttempt] = useState<Attempt | null>(null);
+  const [why, setWhy] = useState<Why>({ actor: '', reason: '' });
+  if (attempt?.forced) {
+    const again = html`<button class="link" id="again" onClick=${() => setAttempt(null)}>
+      Release another…
+    </button>`;
+    return html`<${Done} ...${attempt} />${isTaken(lock) && again}`;
+  }
+  if (attempt !== null && !attempt.isOutdated) {
+    const shown = { attempt, why, clients };
+    return html`<${Form} ...${shown} onChange=${setAttempt} onType=${setWhy} />`;
+  }
+  const target = { token: lock.holder?.fencing_token ?? null, lock };
+  const open = html`<button class="button danger" id="force"
+    onClick=${() => setAttempt({ target })}>Release by force…</button>`;
+  return html`${isTaken(lock) && open}<${Failure} text=${attempt?.problem} />`;
+}
+
 /** `isAdmin`: the node was started with --dashboard-admin. */
-export function ForceRelease(shown: { lock: Lock; isAdmin: boolean; mayForce: boolean }) {
-  const { lock, isAdmin, mayForce } = shown;
+export function ForceRelease(shown: {
+  lock: Lock;
+  clients: ClientNames;
+  isAdmin: boolean;
+  mayForce: boolean;
+}) {
+  const { lock, clients, isAdmin, mayForce } = shown;
   if (!mayForce) return html`<${Needs} what="Releasing it by force" verb="force" />`;
   const hasForm = isAdmin && hasPath(lock.name);
-  return hasForm ? html`<${Form} lock=${lock} />` : html`<${Hint} lock=${lock} />`;
+  return hasForm ? html`<${Steps} ...${{ lock, clients }} />` : html`<${Hint} lock=${lock} />`;
 }

@@ -157,7 +157,8 @@ function Details({ lock, ...shown }: ViewProps & { lock: LockDetails }) {
     <${Queue} lock=${lock} clients=${clients} />
     <${Explain} lock=${lock} clockOffsetMs=${clockOffsetMs} />
     <div class="force">
-      <${ForceRelease} lock=${lock} isAdmin=${isAdmin} mayForce=${allows(caller, 'force', name)} />
+      <${ForceRelease} lock=${lock} isAdmin=${isAdmin} mayForce=${allows(caller, 'force', name)}
+        clients=${clients} />
     </div>`;
 }
 

@@ -2,7 +2,7 @@
  * Headless Chromium through Playwright, one browser per test, and the checks that apply to every
  * page.
  */
-import { type Browser, chromium, type Locator, type Page } from 'playwright-core';
+import { type Browser, chromium, type Locator, type Page, type Route } from 'playwright-core';
 import type { Test } from 'tap';
 import { findProgram } from '../cluster/programs.js';
 
@@ -91,4 +91,24 @@ export async function colourProblems(page: Page, places: readonly string[]): Pro
     if (found < CONTRAST_LEAST) problems.push(`${place}: contrast ${found.toFixed(2)}`);
   }
   return problems;
+}
+
+/** Holds the next matching request back. Resolves with a function that lets it go to the node. */
+export function holdRequest(page: Page, url: string | RegExp): Promise<() => Promise<void>> {
+  return new Promise((resolve) => {
+    const hold = (route: Route): void =>
+      resolve(async () => {
+        await route.continue();
+        await (await route.request().response())?.finished();
+      });
+    void page.route(url, hold, { times: 1 });
+  });
+}
+
+/** Makes the page's pauses ten times shorter from its next load on, so that a test waits less. */
+export async function shortenPauses(page: Page): Promise<void> {
+  await page.addInitScript(`for (const name of ['setTimeout', 'setInterval']) {
+    const original = window[name];
+    window[name] = (call, ms = 0) => original(call, ms / 10);
+  }`);
 }

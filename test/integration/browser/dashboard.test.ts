@@ -195,7 +195,7 @@ test('an operator frees the lease that was shown, and the audit log has it', asy
   });
   await page
     .locator('#problem')
-    .getByText(/^CONFLICT/)
+    .getByText(/no longer holds this lock/)
     .waitFor();
   t.match(problems.splice(0).join(), /^[^,]*status of 409[^,]*$/);
 
