@@ -391,7 +391,7 @@ export const QUERY_COMMANDS = {
     meaning: 'Returns a sorted page of all matching locks, by a scan of this node’s state.',
     fields: [
       PREFIX,
-      optional('contains', 'text', 'a part of the name; ASCII case is ignored', {
+      optional('contains', 'text', 'a part of the name, in upper or lower case', {
         max: NAME_BYTES_MAX,
       }),
       optional('held_by', 'id', 'only locks that this session holds'),

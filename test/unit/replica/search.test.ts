@@ -98,6 +98,26 @@ t.test('pages in both directions are the sorted list of all matching locks', asy
   t.doesNotThrow(() => fc.assert(property, { numRuns: 80 }));
 });
 
+t.test('a search ignores case beyond ASCII, but not accents', async (t) => {
+  const node = new LoneLeader();
+  const names = ['Élan', 'elan', 'ΟΔΟΣ', 'Ёлка/Я', 'Հայ', 'VIỆT', 'Ÿ', '鍵🔑Ä', 'İẞ'];
+  node.root.burst(names.map((name) => node.acquire(name)));
+  const found = {
+    élan: 'Élan',
+    ELAN: 'elan',
+    οδος: 'ΟΔΟΣ',
+    'ёЛКА/я': 'Ёлка/Я',
+    հԱՅ: 'Հայ',
+    việt: 'VIỆT',
+    ÿ: 'Ÿ',
+    '鍵🔑ä': '鍵🔑Ä',
+    İẞ: 'İẞ',
+  };
+  for (const [contains, name] of Object.entries(found)) {
+    t.strictSame(namesOf(search(node.root, { contains }).locks), [name], contains);
+  }
+});
+
 t.test('a long scan takes several turns, and writes go on meanwhile', async (t) => {
   const node = new LoneLeader();
   const count = 4_000;

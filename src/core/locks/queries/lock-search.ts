@@ -4,11 +4,13 @@
  * A lock that changes during the scan is ranked as it was when the scan passed it.
  */
 
+import { NAME_BYTES_MAX } from '../../../limits.js';
 import type { IdWords } from '../../../schema/rows/define.js';
 import { leaseDeadline } from '../grants/deadlines.js';
 import { holdersOf, holderWithToken } from '../grants/holders.js';
 import type { MachineState } from '../machine-state.js';
 import { NONE } from '../tables/table.js';
+import { foldBeyondAscii } from './case-folding.js';
 import { idWords } from './inventory.js';
 import type { HolderReading, LockReading } from './lock-state.js';
 import { PrefixScan, type ScanOrder, TableScan } from './scan-orders.js';
@@ -25,7 +27,7 @@ export interface Rank {
 export interface SearchCriteria {
   /** A name must start with one of these. They are disjoint. */
   readonly prefixes: readonly Uint8Array[];
-  /** A name must contain these bytes, in either case of the ASCII letters. */
+  /** A name must contain this UTF-8 text, in either case of its letters. */
   readonly contains: Uint8Array;
   /** The session that must hold the lock; null for any holder. */
   readonly heldBy: IdWords | null;
@@ -55,9 +57,13 @@ const LOWER_CASE = Uint8Array.from({ length: 256 }, (_, byte) =>
 class Substring {
   private readonly pattern: Uint8Array;
   private readonly fallbacks: Uint16Array;
+  /** Room for the folded copy of a name. Null for an ASCII pattern, which needs no copy. */
+  private readonly folded: Uint8Array | null;
 
   constructor(text: Uint8Array) {
     this.pattern = text.map((byte) => LOWER_CASE[byte] as number);
+    foldBeyondAscii(this.pattern, text.length);
+    this.folded = text.some((byte) => byte >= 0x80) ? new Uint8Array(NAME_BYTES_MAX) : null;
     this.fallbacks = new Uint16Array(text.length + 1);
     for (let at = 1, matched = 0; at < text.length; at += 1) {
       matched = this.advance(matched, this.pattern[at] as number);
@@ -66,6 +72,14 @@ class Substring {
   }
 
   isIn(bytes: Uint8Array, offset: number, length: number): boolean {
+    const { folded } = this;
+    if (folded === null) return this.isInFolded(bytes, offset, length);
+    for (let at = 0; at < length; at += 1) folded[at] = bytes[offset + at] as number;
+    foldBeyondAscii(folded, length);
+    return this.isInFolded(folded, 0, length);
+  }
+
+  private isInFolded(bytes: Uint8Array, offset: number, length: number): boolean {
     const wanted = this.pattern.length;
     const first = this.pattern[0];
     let matched = 0;
