@@ -11,7 +11,7 @@ import { browser } from './browser.js';
 import { Audit } from './events/audit.js';
 import { useRecentEvents } from './events/recent-events.js';
 import { Header } from './header.js';
-import { useClockOffset, useHealth } from './health.js';
+import { useClockOffset, useHealth, useLeaderless } from './health.js';
 import { Limits } from './limits/limits.js';
 import { Locks } from './locks/locks.js';
 import { Gate, type Login } from './login.js';
@@ -65,11 +65,16 @@ function ScopedPage({ login, address, map, scope }: Given) {
   const titles = scope.shard === '' ? TITLES : { ...TITLES, shards: 'Shards' };
   const view = Object.hasOwn(titles, address.view) ? (address.view as keyof typeof VIEWS) : '';
   const health = useHealth(may('status'), scope.shard);
+  // The silence of another shard is in the state of that shard.
+  const problem = scope.shard === scope.own ? health.problem : '';
+  const isSilent = problem !== '' || login.isSilent;
+  const leaderless = useLeaderless(may('status'), health.value, scope);
   const shown: ViewProps = {
     caller,
     address,
     scope,
     health: health.value,
+    isSilent,
     clockOffsetMs: useClockOffset(health),
     samples: useSamples(may('metrics'), scope),
     recent: useRecentEvents(may('watch'), scope),
@@ -78,13 +83,11 @@ function ScopedPage({ login, address, map, scope }: Given) {
     isAdmin: container?.getAttribute('data-admin') === 'yes',
   };
   useEffect(() => browser.scrollTo(0, 0), [view]);
-  // The silence of another shard is in the state of that shard.
-  const problem = scope.shard === scope.own ? health.problem : '';
-  const isSilent = problem !== '' || login.isSilent;
   const isStale = login.isSilent || (view !== 'shards' && health.problem !== '');
   return html`<${Header} login=${login} titles=${titles} view=${view} health=${health.value}
       silentSinceMs=${isSilent ? health.atMs || login.heardAtMs : null} problem=${problem}
-      scope=${scope} offersAll=${!VIEWS_OF_ONE_SHARD.includes(view)} recent=${shown.recent} />
+      scope=${scope} offersAll=${!VIEWS_OF_ONE_SHARD.includes(view)} recent=${shown.recent}
+      leaderless=${leaderless} />
     <main class=${isStale ? 'stale' : ''}><${VIEWS[view]} ...${shown} /></main>`;
 }
 

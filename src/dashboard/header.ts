@@ -24,6 +24,8 @@ interface Shown {
   /** Why the health could not be read; '' if it could. */
   readonly problem: string;
   readonly recent: Recent;
+  /** The number of shards in the scope that have no leader. */
+  readonly leaderless: number;
   readonly scope: Scope;
   /** True if the view can show all shards at once. */
   readonly offersAll: boolean;
@@ -70,13 +72,13 @@ function Notices({ health, silentSinceMs, problem, scope }: Shown) {
 }
 
 /** The tone and the label of the state of the live events. */
-function connectionOf({ health, silentSinceMs, recent, scope }: Shown): readonly [string, string] {
+function connectionOf(shown: Shown): readonly [string, string] {
+  const { silentSinceMs, recent, scope, leaderless } = shown;
   if (silentSinceMs !== null) return ['critical', 'no answer'];
-  const healths = scope.isAll ? scope.states.map((state) => state.health) : [health];
-  const isOutdated = healths.map((each) => each?.leader_id === null);
-  if (isOutdated.every(Boolean)) return ['warning', 'outdated'];
-  if (recent.closed.length >= healths.length) return ['warning', 'connecting'];
-  const isPartial = recent.closed.length > 0 || isOutdated.includes(true);
+  const shardCount = scope.isAll ? scope.states.length : 1;
+  if (leaderless >= shardCount) return ['warning', 'outdated'];
+  if (recent.closed.length >= shardCount) return ['warning', 'connecting'];
+  const isPartial = recent.closed.length > 0 || leaderless > 0;
   return isPartial ? ['warning', 'partly live'] : ['good', 'live'];
 }
 

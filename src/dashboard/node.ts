@@ -91,6 +91,17 @@ export async function post<Value>(path: string, body: object, key: string): Prom
   return bodyOf(await send(path, init));
 }
 
+/** True if the shard's answering node knows no leader. Every answer says so, and needs no verb. */
+export async function readIsLeaderless(shard: string): Promise<boolean> {
+  const signal = AbortSignal.timeout(DEADLINE_MS + SLACK_MS);
+  const response = await send(`v1/shards${queryOf({ shard })}`, {
+    headers: tokenHeaders(),
+    signal,
+  });
+  await bodyOf(response);
+  return response.headers.get('holdfast-leader') === '0';
+}
+
 /** Who the caller is with `token`, or with '' without one. Null if the node refuses it. */
 export async function readCaller(token: string): Promise<Caller | null> {
   const signal = AbortSignal.timeout(DEADLINE_MS + SLACK_MS);

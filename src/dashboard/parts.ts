@@ -11,6 +11,7 @@ import type { Polled } from './poll.js';
 import { Covers } from './shards/scope.js';
 
 const TYPING_PAUSE_MS = 250;
+const ESTIMATED = 'estimated from cluster time, which does not count outages';
 
 /**
  * Text from a client. Invisible characters are spelt out, its direction cannot affect the text
@@ -48,10 +49,13 @@ export function Card(shown: {
   </section>`;
 }
 
-export function Time({ unixMs, hasDate }: { unixMs: number; hasDate?: boolean }) {
+/** `isEstimated`: it was derived from cluster time, which stands still during an outage. */
+export function Time(shown: { unixMs: number; hasDate?: boolean; isEstimated?: boolean }) {
+  const { unixMs, hasDate, isEstimated } = shown;
   const date = new Date(unixMs);
-  return html`<time datetime=${date.toISOString()} title=${date.toString()}>
-    ${hasDate ? formatDateTime(unixMs) : formatTime(unixMs)}
+  const title = isEstimated ? `${date} (${ESTIMATED})` : date.toString();
+  return html`<time datetime=${date.toISOString()} title=${title}>
+    ${isEstimated && '≈\u00a0'}${hasDate ? formatDateTime(unixMs) : formatTime(unixMs)}
   </time>`;
 }
 

@@ -15,6 +15,8 @@ export interface ViewProps {
   readonly scope: Scope;
   /** Of `scope.shard`. Null before the first answer, and without the verb `status`. */
   readonly health: Health | null;
+  /** True while the node that serves the page does not answer. */
+  readonly isSilent: boolean;
   /** Unix time minus cluster time, in ms; null if it is not known. */
   readonly clockOffsetMs: number | null;
   readonly samples: Samples;

@@ -61,9 +61,8 @@ function Row(shown: { event: AuditJson; offsetMs: number; clients: ClientNames }
   const { event, offsetMs, clients } = shown;
   const who = whoOf(event, clients.of(event.session_id)?.client_name);
   const unixMs = event.wall_time_ms ?? event.cluster_time + offsetMs;
-  const mark = event.wall_time_ms === undefined ? '≈ ' : null;
   return html`<tr>
-    <td>${mark}<${Time} hasDate unixMs=${unixMs} /></td>
+    <td><${Time} hasDate unixMs=${unixMs} isEstimated=${event.wall_time_ms === undefined} /></td>
     <td><${EventBadge} event=${event} /></td>
     <td class="lead"><${EventSubject} event=${event} /></td>
     <td data-label="revision" class="number">${event.revision}</td>

@@ -16,12 +16,14 @@ const SSE_MESSAGE = /event: ([^\n]*)\ndata: ([^\n]*)/;
 export class LiveEvents {
   private readonly closing = new AbortController();
   private revision = 0;
+  /** Events up to this cluster time happened before the stream opened. Null until it is known. */
+  private openedAt: number | null = null;
 
   /** `shard` is '' without shards. With `mayFallBack` false, only a WebSocket is tried. */
   constructor(
     private readonly shard: string,
     private readonly mayFallBack: boolean,
-    private readonly onEvent: (event: EventJson) => void,
+    private readonly onEvent: (event: EventJson, wasMissed: boolean) => void,
     private readonly onLive: (isLive: boolean) => void,
   ) {
     void this.follow();
@@ -35,6 +37,7 @@ export class LiveEvents {
     const { signal } = this.closing;
     while (!signal.aborted) {
       const revision = this.revision > 0 ? this.revision + 1 : null;
+      this.openedAt = revision === null ? -1 : null;
       const from = queryOf({ shard: this.shard, revision });
       const url = new URL(`v1/watch${from}`, browser.location.href).href;
       const hasOpened = await this.readSocket(url.replace(/^http/, 'ws'));
@@ -91,6 +94,9 @@ export class LiveEvents {
     // An error means that the revision was compacted or the caller was refused, so the next watch
     // starts from now.
     this.revision = event === 'error' ? 0 : data.revision;
-    if (event !== 'error' && event !== 'progress') this.onEvent(data);
+    if (event === 'error') return;
+    // A stream begins with a progress message.
+    this.openedAt ??= data.cluster_time;
+    if (event !== 'progress') this.onEvent(data, data.cluster_time <= this.openedAt);
   }
 }

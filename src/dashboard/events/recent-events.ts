@@ -7,8 +7,15 @@ import type { EventJson } from '../../views/json-types.js';
 import type { Scope } from '../shards/scope.js';
 import { LiveEvents } from './live-events.js';
 
-/** `unixMs`: when the page received it. */
-type Received = EventJson & { readonly shard: string; readonly unixMs: number };
+export interface Received extends EventJson {
+  readonly shard: string;
+  /** When the page received it, by Date.now(). */
+  readonly arrivedAtMs: number;
+  /** True if it happened while the page had no connection. */
+  readonly wasMissed: boolean;
+  /** Unix time minus cluster time at the last event that was not missed; null if there was none. */
+  readonly offsetMs: number | null;
+}
 
 export interface Recent {
   /** The newest first. */
@@ -24,6 +31,25 @@ const SHOW_MS = 1_000;
 /** After this many events between two updates, the stream rests, and resumes at the present. */
 const BURST_EVENTS_MAX = 1_000;
 const REST_MS = 3_000;
+/** An event that is older at its arrival was held up, for example by a node that had no leader. */
+const LATE_MS_MIN = 5_000;
+
+/**
+ * When the event happened. Events have only a cluster time, so the time of a late one is estimated.
+ * Null if nothing relates cluster time to the time of day.
+ *
+ * @param clockOffsetMs Unix time minus the cluster time of its shard, at present
+ */
+export function timeOf(
+  { cluster_time: clusterTime, arrivedAtMs, wasMissed, offsetMs }: Received,
+  clockOffsetMs: number | null,
+): { readonly unixMs: number; readonly isEstimated: boolean } | null {
+  const knownMs = wasMissed ? (offsetMs ?? clockOffsetMs) : clockOffsetMs;
+  const unixMs = knownMs === null ? arrivedAtMs : Math.min(arrivedAtMs, clusterTime + knownMs);
+  if (wasMissed && knownMs === null) return null;
+  const isEstimated = wasMissed || arrivedAtMs - unixMs >= LATE_MS_MIN;
+  return { unixMs: isEstimated ? unixMs : arrivedAtMs, isEstimated };
+}
 
 export function useRecentEvents(isAllowed: boolean, scope: Scope): Recent {
   const [events, setEvents] = useState<readonly Received[]>([]);
@@ -39,9 +65,13 @@ export function useRecentEvents(isAllowed: boolean, scope: Scope): Recent {
       streams = null;
     };
     const follow = (shard: string): LiveEvents => {
-      const onEvent = (event: EventJson): void => {
+      let offsetMs: number | null = null;
+      const onEvent = (event: EventJson, wasMissed: boolean): void => {
         if (streams === null) return;
-        if (arrived.push({ ...event, shard, unixMs: Date.now() }) < BURST_EVENTS_MAX) return;
+        const arrivedAtMs = Date.now();
+        if (!wasMissed) offsetMs = arrivedAtMs - event.cluster_time;
+        arrived.push({ ...event, shard, arrivedAtMs, wasMissed, offsetMs });
+        if (arrived.length < BURST_EVENTS_MAX) return;
         rest();
         restUntilMs = Date.now() + REST_MS;
       };

@@ -8,6 +8,12 @@ import { summaryOf, toneOf, worstOf } from '../verdict.js';
 
 type Tile = readonly [label: string, value: string, hint: string, href: string, covers: string];
 
+interface Shown {
+  readonly health: Health;
+  readonly scope: Scope;
+  readonly isSilent: boolean;
+}
+
 /** After a restore the revision has 16 digits, which need smaller type. */
 const LARGE_DIGITS_MAX = 10;
 const VERDICTS = { good: 'Healthy', '': 'Unknown', warning: 'At risk', critical: 'Critical' };
@@ -22,11 +28,13 @@ function stateTile({ members, leader_id: leader, node }: Health): readonly [stri
 }
 
 /** With shards, the verdict is on all of them, whichever is shown. */
-function Verdict({ health, scope: { states } }: { health: Health; scope: Scope }) {
+function Verdict({ health, scope: { states }, isSilent }: Shown) {
   const worst = worstOf(states);
-  const tone = worst?.tone ?? toneOf(health);
+  // What a silent node last said must not look like good news.
+  const tone = isSilent ? '' : (worst?.tone ?? toneOf(health));
   const leader = health.leader_id === null ? 'no leader' : `node ${health.leader_id} leads`;
-  const why = worst ? summaryOf(worst, states.length) : `${leader}, term ${health.term}`;
+  const summary = worst ? summaryOf(worst, states.length) : `${leader}, term ${health.term}`;
+  const why = isSilent ? 'this node does not answer' : summary;
   return html`<div class="card tile verdict ${tone}">
     <span>${worst ? 'All shards' : 'Cluster'}</span><b>${VERDICTS[tone]}</b><small>${why}</small>
   </div>`;
@@ -47,9 +55,10 @@ function tilesOf(health: Health, scope: Scope): Tile[] {
   ];
 }
 
-export function Totals({ health, scope }: { health: Health; scope: Scope }) {
+export function Totals(shown: Shown) {
+  const { health, scope } = shown;
   return html`<section class="totals" aria-label="Totals">
-    <${Verdict} health=${health} scope=${scope} />
+    <${Verdict} ...${shown} />
     ${tilesOf(health, scope).map(
       ([label, value, hint, href, covers]) => html`<a class="card tile" href=${href}>
         <span>${label}</span>
