@@ -28,6 +28,11 @@ export function linkWith({ view, parameters }: Address, changes: Parameters): st
   return linkTo(view, { ...parameters, ...changes });
 }
 
+/** What the search box holds, without the spaces that often come with pasted text. */
+export function searchTextOf({ parameters }: Address): string {
+  return parameters['q']?.trim() ?? '';
+}
+
 export function useAddress(): Address {
   const [address, setAddress] = useState(currentAddress);
   useEffect(() => {

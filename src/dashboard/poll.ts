@@ -43,10 +43,13 @@ interface Answered<Value> extends Omit<Polled<Value>, 'isLoading'> {
   readonly key: string | null;
 }
 
-/** Polls `load`, and starts again when `key` changes. A null key asks nothing. */
+/**
+ * Polls `load`, and starts again when `key` changes. A null key asks nothing. `load` is given the
+ * previous answer for the same key, if there is one.
+ */
 export function usePolled<Value>(
   key: string | null,
-  load: () => Promise<Value>,
+  load: (isWanted: () => boolean, known: Value | null) => Promise<Value>,
   pace: Pace = 'steady',
 ): Polled<Value> {
   const nothing = { key: null, value: null, atMs: 0, problem: '' };
@@ -54,11 +57,13 @@ export function usePolled<Value>(
   useEffect(() => {
     if (key === null) return undefined;
     let hasAnswer = false;
+    let known: Value | null = null;
     return pollRepeatedly(async (isWanted) => {
       if (hasAnswer && pace === 'costly' && browser.document.hidden) return 0;
       const startedMs = Date.now();
       try {
-        const value = await load();
+        const value = await load(isWanted, known);
+        known = value;
         hasAnswer = true;
         if (isWanted()) setAnswered({ key, value, atMs: Date.now(), problem: '' });
       } catch (error) {

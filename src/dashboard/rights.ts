@@ -22,6 +22,11 @@ export function allows(caller: Caller, verb: string, name: string): boolean {
   return prefixesOf(caller, verb).some((prefix) => name.startsWith(prefix));
 }
 
+/** True if the verb is granted on some name that begins with `prefix`. */
+export function allowsUnder(caller: Caller, verb: string, prefix: string): boolean {
+  return prefixesOf(caller, verb).some((own) => prefix.startsWith(own) || own.startsWith(prefix));
+}
+
 /** True if the verb is granted on any name; the node leaves out the others. */
 export function allowsSome(caller: Caller, verb: string): boolean {
   return prefixesOf(caller, verb).length > 0;

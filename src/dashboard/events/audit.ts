@@ -1,18 +1,20 @@
 /** The audit view: committed events with their causes, the newest first. */
 
 import type { AuditJson } from '../../views/json-types.js';
-import { shellWord } from '../../views/shell-quote.js';
-import { linkWith } from '../address.js';
+import { type Address, linkWith, searchTextOf } from '../address.js';
 import { html } from '../markup.js';
 import type { Caller } from '../node.js';
-import { Pager, Problem, SearchBox, Time, UserText } from '../parts.js';
-import { usePolled } from '../poll.js';
-import { allowsSome, Narrowed, Needs } from '../rights.js';
-import { type ClientNames, useClients } from '../sessions/client-names.js';
+import { Pager, Problem, SearchBox, UserText } from '../parts.js';
+import { type Polled, usePolled } from '../poll.js';
+import { allowsSome, allowsUnder, Narrowed, Needs } from '../rights.js';
+import { useClients } from '../sessions/client-names.js';
 import { Covers, oneShard } from '../shards/scope.js';
 import type { ViewProps } from '../view.js';
 import { type AuditPage, readAuditPage } from './audit-pages.js';
-import { EventBadge, EventSubject, labelOf } from './event-text.js';
+import { AuditRow, isMatch } from './audit-row.js';
+
+/** As in limits.ts, which the page cannot import. */
+const NAME_BYTES_MAX = 512;
 
 const ESTIMATED =
   ' Events from before feature level 10 have no time of day, so theirs is estimated (≈). It is ' +
@@ -30,46 +32,43 @@ const PAGE_READS = new Set([
   'roles',
 ]);
 
-/** The person or client that asked, and its principal. */
-function whoOf(event: AuditJson, clientName?: string | null): string {
-  const { asked_by: askedBy, actor_name: principal, session_id: session } = event;
-  const name = askedBy ?? clientName ?? (session && `session ${session.slice(0, 8)}`);
-  return name && principal ? `${name} (${principal})` : (name ?? principal ?? '');
-}
-
-function detailsOf({ command, reason, detail, mark }: AuditJson): string {
-  // The operation of a note is its command already.
-  const fields = Object.entries({ ...detail, mark, operation: null }).flatMap(([name, value]) => {
-    if (value === undefined || value === null) return [];
-    return `${name}=${typeof value === 'string' ? shellWord(value) : JSON.stringify(value)}`;
-  });
-  const what = [command?.replaceAll('_', ' '), ...fields].filter(Boolean).join(' ');
-  return reason === null ? what : `${what}: ${reason}`;
-}
-
-function isMatch(event: AuditJson, text: string): boolean {
-  const texts = [event.name, labelOf(event), whoOf(event), detailsOf(event)];
-  return texts.some((each) => each.toLowerCase().includes(text.toLowerCase()));
-}
-
 /** The page's own requests are audited like any other. If shown, they fill most of the list. */
 function isOwnRead({ type, command, actor_name: actor }: AuditJson, caller: Caller): boolean {
   return type === 'read' && actor === caller.principal && PAGE_READS.has(command ?? '');
 }
 
-function Row(shown: { event: AuditJson; offsetMs: number; clients: ClientNames }) {
-  const { event, offsetMs, clients } = shown;
-  const who = whoOf(event, clients.of(event.session_id)?.client_name);
-  const unixMs = event.wall_time_ms ?? event.cluster_time + offsetMs;
-  return html`<tr>
-    <td><${Time} hasDate unixMs=${unixMs} isEstimated=${event.wall_time_ms === undefined} /></td>
-    <td><${EventBadge} event=${event} /></td>
-    <td class="lead"><${EventSubject} event=${event} /></td>
-    <td data-label="revision" class="number">${event.revision}</td>
-    <td data-label="token" class="number">${event.fencing_token || null}</td>
-    <td data-label="by">${who ? html`<${UserText} text=${who} />` : null}</td>
-    <td class="quiet"><${UserText} text=${detailsOf(event)} /></td>
-  </tr>`;
+/** The text as a prefix to ask for; '' if the node would refuse it. */
+function prefixOf(text: string, caller: Caller): string {
+  const isName = new TextEncoder().encode(text).length <= NAME_BYTES_MAX && !/\p{Cc}/u.test(text);
+  return isName && allowsUnder(caller, 'audit', text) ? text : '';
+}
+
+function hidesReads({ caller, address }: ViewProps): boolean {
+  return caller.auth_enabled && !address.parameters['reads'];
+}
+
+function useAuditPage(shown: ViewProps): Polled<AuditPage> {
+  const { caller, address, clients, scope } = shown;
+  const { to = '' } = address.parameters;
+  const text = searchTextOf(address);
+  const last = /^\d{1,16}$/.test(to) ? Number(to) : Number.POSITIVE_INFINITY;
+  // The read of a search has the searched text as its name, so every search would find itself.
+  const isHidden = (event: AuditJson): boolean =>
+    hidesReads(shown) && isOwnRead(event, caller) && (text === '' || event.name !== '');
+  const select = async (events: readonly AuditJson[]): Promise<AuditJson[]> => {
+    const visible = events.filter((event) => !isHidden(event));
+    if (text === '') return visible;
+    if (allowsSome(caller, 'inventory')) {
+      await clients.learn([...new Set(visible.flatMap(({ session_id: id }) => id ?? []))]);
+    }
+    return visible.filter((event) => isMatch(event, text, clients));
+  };
+  const search = { shard: scope.shard, last, prefix: prefixOf(text, caller), select };
+  return usePolled<AuditPage>(
+    allowsSome(caller, 'audit') ? JSON.stringify([text, to, hidesReads(shown)]) : null,
+    (isWanted, known) => readAuditPage({ ...search, isWanted }, known),
+    to === '' ? 'costly' : 'once',
+  );
 }
 
 function rangeOf({ from, to }: AuditPage, isSearch: boolean): string {
@@ -77,56 +76,79 @@ function rangeOf({ from, to }: AuditPage, isSearch: boolean): string {
   return `${isSearch ? 'Searched revisions' : 'Revisions'} ${from}–${to}`;
 }
 
-export function Audit({ caller, address, clockOffsetMs, clients, scope: { shard } }: ViewProps) {
-  const { q = '', to = '', reads = '' } = address.parameters;
-  const last = /^\d{1,16}$/.test(to) ? Number(to) : Number.POSITIVE_INFINITY;
-  const mayRead = allowsSome(caller, 'audit');
-  const hidesReads = caller.auth_enabled && reads === '';
-  const isShown = (event: AuditJson): boolean =>
-    q === '' ? !(hidesReads && isOwnRead(event, caller)) : isMatch(event, q);
-  const polled = usePolled(
-    mayRead ? JSON.stringify([q, to, reads]) : null,
-    () => readAuditPage(shard, last, isShown),
-    q === '' && to === '' ? 'costly' : 'once',
-  );
-  const page = polled.value;
+/** The last revision of the next page; null if there is none. */
+function olderOf({ events, from, prefixFrom, oldest }: AuditPage): number | null {
+  if (prefixFrom > oldest) return prefixFrom - 1;
+  // A text that begins no older name is probably meant for another column.
+  return from > oldest && events.every(({ revision }) => revision >= from) ? from - 1 : null;
+}
+
+function emptyTextOf({ from, to }: AuditPage): string {
+  if (from <= to) return `No matching event in revisions ${from}–${to}.`;
+  return 'No event this old is retained.';
+}
+
+/** Says which of the retained revisions a search has not covered. */
+function Unsearched({ page, address }: { page: AuditPage; address: Address }) {
+  const { from, prefixFrom, oldest } = page;
+  if (from <= oldest || from > page.to) return null;
+  const partly = html`Revisions ${prefixFrom}–${from - 1} were searched only for lock names that
+    ${' '}begin with “<${UserText} text=${searchTextOf(address)} />”.${' '}
+    <a href=${linkWith(address, { to: from - 1 })}>Search them in all columns</a>.${' '}`;
+  return html`<p class="quiet footnote" id="unsearched">
+    ${prefixFrom < from && partly}
+    ${prefixFrom > oldest && `Revisions before ${prefixFrom} were not searched. Older continues.`}
+  </p>`;
+}
+
+export function Audit(shown: ViewProps) {
+  const { caller, address, clockOffsetMs, clients, scope } = shown;
+  const { q = '', to = '' } = address.parameters;
+  const polled = useAuditPage(shown);
+  const { value: page, isLoading } = polled;
   const named = allowsSome(caller, 'inventory') ? page?.events : [];
   useClients(clients, named?.map(({ session_id: id }) => id) ?? []);
-  if (!mayRead) return html`<div class="card"><${Needs} what="The audit log" verb="audit" /></div>`;
+  if (!allowsSome(caller, 'audit')) {
+    return html`<div class="card"><${Needs} what="The audit log" verb="audit" /></div>`;
+  }
+  const older = page && olderOf(page);
   const links = {
     Newest: to === '' ? null : linkWith(address, { to: null }),
-    Older: page?.hasOlder ? linkWith(address, { to: page.from - 1 }) : null,
+    Older: older === null ? null : linkWith(address, { to: older }),
   };
-  const range = polled.isLoading ? 'Loading…' : page && rangeOf(page, q !== '');
+  const isSearch = searchTextOf(address) !== '';
+  const current = isLoading ? null : page;
+  const range = isLoading ? 'Loading…' : page && rangeOf(page, isSearch);
   const offsetMs = clockOffsetMs ?? page?.clockOffsetMs;
+  const reads = linkWith(address, { reads: hidesReads(shown) ? 'all' : null });
   return html`<section class="card" aria-label="Audit log">
     <div class="toolbar">
-      <h2>Audit log</h2><${Covers} text=${oneShard(shard)} />
-      <${SearchBox} label="Lock, event, actor, reason" value=${q} resets=${{ to: null }} />
+      <h2>Audit log</h2><${Covers} text=${oneShard(scope.shard)} />
+      <${SearchBox} label="Lock, event, holder, actor, reason" value=${q} resets=${{ to: null }} />
       ${
         caller.auth_enabled &&
-        html`<a class="button" href=${linkWith(address, { reads: hidesReads ? 'all' : null })}>
-          ${hidesReads ? 'Show' : 'Hide'} my reads
-        </a>`
+        html`<a class="button" href=${reads}>${hidesReads(shown) ? 'Show' : 'Hide'} my reads</a>`
       }
       <${Pager} range=${range} links=${links} />
     </div>
     <${Narrowed} caller=${caller} verb="audit" />
     <${Problem} polled=${polled} />
-    <table id="audit" class="stacked" aria-busy=${polled.isLoading}>
+    <table id="audit" class="stacked" aria-busy=${isLoading}>
       <thead><tr>
         <th>Time</th><th>Event</th><th>Lock</th><th class="number">Revision</th>
-        <th class="number">Token</th><th>By</th><th>Operation</th>
+        <th class="number">Token</th><th>Holder or waiter</th><th>Caused by</th><th>Operation</th>
       </tr></thead>
       <tbody>
         ${page?.events.map(
-          (event) => html`<${Row} key=${event.revision} event=${event} offsetMs=${offsetMs}
+          (event) => html`<${AuditRow} key=${event.revision} event=${event} offsetMs=${offsetMs}
             clients=${clients} />`,
         )}
       </tbody>
     </table>
-    ${page?.events.length === 0 && html`<p class="empty">No such event in these revisions.</p>`}
+    ${current?.events.length === 0 && html`<p class="empty">${emptyTextOf(current)}</p>`}
+    ${current && isSearch && html`<${Unsearched} page=${current} address=${address} />`}
     <p class="quiet footnote">
+      ${page && `The retained events begin at revision ${page.oldest}. `}
       Times are those of the leader’s clock, shown in your time zone.
       ${page?.events.some((event) => event.wall_time_ms === undefined) && ESTIMATED}
     </p>

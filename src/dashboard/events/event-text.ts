@@ -39,11 +39,20 @@ export function EventBadge({ event }: { event: EventJson }) {
   return html`<span class="badge event ${tone}">${labelOf(event)}</span>`;
 }
 
+function isOfPrefix({ type, name, is_prefix: isPrefix }: EventJson): boolean {
+  return isPrefix === true || (type === 'shards' && name !== '');
+}
+
 /** The lock, the prefix, or the member. */
+export function subjectOf(event: EventJson): string {
+  const { type, name, node_id: node } = event;
+  if (isOfPrefix(event)) return name === '' ? 'all locks' : `${name}…`;
+  return name || (type === 'members' ? `node ${node}` : 'cluster');
+}
+
 export function EventSubject({ event }: { event: EventJson }) {
-  const { type, name, is_prefix: isPrefix, node_id: node } = event;
-  const isOfPrefix = isPrefix === true || (type === 'shards' && name !== '');
-  if (isOfPrefix) return html`<span class="name"><${PrefixText} prefix=${name} /></span>`;
+  const { name } = event;
+  if (isOfPrefix(event)) return html`<span class="name"><${PrefixText} prefix=${name} /></span>`;
   if (name !== '') return html`<${LockLink} name=${name} />`;
-  return html`<span class="name quiet">${type === 'members' ? `node ${node}` : 'cluster'}</span>`;
+  return html`<span class="name quiet">${subjectOf(event)}</span>`;
 }

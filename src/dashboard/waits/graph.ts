@@ -4,12 +4,10 @@
  * a lock to each party that holds it.
  */
 import type { Holder, Lock, Waiter } from '../locks/requests.js';
+import { ANONYMOUS_PRINCIPAL } from '../node.js';
 
 /** Of a lock's holders, and of its waiters, so many are drawn. One more node counts the rest. */
 export const PARTIES_DRAWN_MAX = 4;
-
-/** It has no name, and this number in every shard. */
-const ANONYMOUS_PRINCIPAL = 1;
 
 export type GraphNode =
   | { readonly kind: 'lock'; readonly lock: Lock }
