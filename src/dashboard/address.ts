@@ -28,6 +28,34 @@ export function linkWith({ view, parameters }: Address, changes: Parameters): st
   return linkTo(view, { ...parameters, ...changes });
 }
 
+/** The parameters that lead to the first page of a listing whose cursor is the parameter `name`. */
+export function firstPageOf(name: string): Parameters {
+  return { [name]: null, [`${name}-earlier`]: null };
+}
+
+/**
+ * The links of a listing that the API reads only forwards. The address keeps the cursors of the
+ * earlier pages, one on each line.
+ */
+export function pageLinks(
+  address: Address,
+  name: string,
+  next: string | null | undefined,
+): Record<'First' | 'Previous' | 'Next', string | null> {
+  const { [name]: cursor = '', [`${name}-earlier`]: lines = '' } = address.parameters;
+  const cursors = cursor === '' ? [] : [...lines.split('\n').filter(Boolean), cursor];
+  const linkAt = (path: readonly string[]): string =>
+    linkWith(address, {
+      [name]: path.at(-1) ?? null,
+      [`${name}-earlier`]: path.slice(0, -1).join('\n'),
+    });
+  return {
+    First: cursor === '' ? null : linkAt([]),
+    Previous: cursor === '' ? null : linkAt(cursors.slice(0, -1)),
+    Next: next ? linkAt([...cursors, next]) : null,
+  };
+}
+
 /** What the search box holds, without the spaces that often come with pasted text. */
 export function searchTextOf({ parameters }: Address): string {
   return parameters['q']?.trim() ?? '';

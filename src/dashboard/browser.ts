@@ -43,6 +43,10 @@ export interface Observer {
   disconnect(): void;
 }
 
+interface Canvas {
+  getContext(kind: '2d'): { font: string; measureText(text: string): { readonly width: number } };
+}
+
 interface BrowserScope {
   readonly document: {
     title: string;
@@ -53,6 +57,7 @@ interface BrowserScope {
   readonly location: { readonly href: string; hash: string; replace(url: string): void };
   readonly WebSocket: new (url: string, protocols: readonly string[]) => Socket;
   readonly ResizeObserver: new (call: () => void) => Observer;
+  readonly OffscreenCanvas: new (width: number, height: number) => Canvas;
   readonly sessionStorage: Storage;
   /** True with TLS, and on loopback. */
   readonly isSecureContext: boolean;

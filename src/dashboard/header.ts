@@ -1,6 +1,6 @@
 /** What every view begins with: navigation, the state of the cluster, and its warnings. */
 
-import { useEffect } from 'preact/hooks';
+import { useLayoutEffect } from 'preact/hooks';
 import { linkTo } from './address.js';
 import { browser } from './browser.js';
 import type { Recent } from './events/recent-events.js';
@@ -90,8 +90,11 @@ export function Header(shown: Shown) {
   const shard = scope.isAll && offersAll ? '' : scope.shard;
   const parts = [isStale ? 'No answer' : summary, titles[view], shard, 'Holdfast'];
   const title = parts.filter(Boolean).join(' · ');
-  useEffect(() => {
+  useLayoutEffect(() => {
     browser.document.title = title;
+    return () => {
+      browser.document.title = 'Holdfast';
+    };
   }, [title]);
   const [tone, label] = connectionOf(shown);
   const state = worst

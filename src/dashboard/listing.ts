@@ -1,6 +1,6 @@
 /** A card with a table of records that need one verb, and the meter that such tables use. */
 import type { ComponentChildren } from 'preact';
-import { type Address, linkWith } from './address.js';
+import { type Address, pageLinks } from './address.js';
 import { html } from './markup.js';
 import { type Caller, read } from './node.js';
 import { Pager, Problem } from './parts.js';
@@ -83,21 +83,19 @@ export function Listing<Row>(shown: Shown<Row>) {
       <${Needs} what="Showing ${title.toLowerCase()}" verb=${verb} />
     </section>`;
   }
-  const next = polled?.value?.next_cursor;
-  const links = {
-    First: address.parameters[id] ? linkWith(address, { [id]: null }) : null,
-    Next: next ? linkWith(address, { [id]: next }) : null,
-  };
+  const links = pageLinks(address, id, polled?.value?.next_cursor);
+  const isLoading = polled?.isLoading === true;
+  const hasPages = links.First || links.Next || (isLoading && rows !== undefined);
   const hasRows = rows !== undefined && rows.length > 0;
   return html`<section class="card" aria-label=${title}>
     <div class="toolbar">
       <h2>${title}</h2><${Covers} text=${shown.covers ?? oneShard(shown.scope.shard)} />
-      ${(links.First || links.Next) && html`<${Pager} range="" links=${links} />`}
+      ${hasPages && html`<${Pager} range="" links=${links} isLoading=${isLoading} />`}
     </div>
     ${children}
     ${polled && html`<${Problem} polled=${polled} />`}
     ${hasRows && html`<${Table} listed=${listed} rows=${rows} />`}
-    ${rows?.length === 0 && html`<p class="empty">${empty}</p>`}
+    ${rows?.length === 0 && !isLoading && html`<p class="empty">${empty}</p>`}
     ${hasRows && footnote && html`<p class="quiet footnote">${footnote}</p>`}
   </section>`;
 }

@@ -3,7 +3,7 @@
  * page follows changed rules, and gives way to the form when a token is revoked or expires.
  */
 import type { VNode } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
+import { useEffect, useRef, useState } from 'preact/hooks';
 import { browser, type Submitted, type Typed } from './browser.js';
 import { html } from './markup.js';
 import { type Caller, readCaller } from './node.js';
@@ -40,17 +40,22 @@ export function Brand() {
 function TokenForm({ notice, onDone }: { notice: string; onDone: () => void }) {
   const [text, setText] = useState('');
   const [problem, setProblem] = useState(notice);
+  /** Counts the attempts, because only the answer to the last one may take effect. */
+  const attempts = useRef(0);
   const logIn = async (token: string, refusal: string): Promise<void> => {
     setProblem('');
+    attempts.current += 1;
+    const attempt = attempts.current;
+    if (token !== '' && !TOKEN_CHARACTERS.test(token)) return setProblem(refusal);
     const caller = await readCaller(token).catch(() => undefined);
+    if (attempt !== attempts.current) return;
     if (!caller) return setProblem(caller === null ? refusal : NO_ANSWER);
     keepToken(token);
     onDone();
   };
   const onSubmit = (event: Submitted): void => {
     event.preventDefault();
-    if (TOKEN_CHARACTERS.test(text.trim())) void logIn(text.trim(), NOT_VALID);
-    else setProblem(NOT_VALID);
+    if (text.trim() !== '') void logIn(text.trim(), NOT_VALID);
   };
   const onSkip = (): Promise<void> => logIn('', 'This cluster needs a token or a certificate.');
   // The input has no name, so that not even a submission by the browser puts it in a URL.

@@ -66,23 +66,32 @@ export function Problem({ polled: { problem, value, atMs } }: { polled: Polled<u
   return html`<p class="notice warning problem" role="status">${printable(problem)}${age}</p>`;
 }
 
-/** Links to other pages by their labels. A null link is shown as disabled. */
-export function Pager(shown: { range: string; links: Readonly<Record<string, string | null>> }) {
+/**
+ * Links to other pages by their labels. A null link is shown as disabled, and so are all while
+ * `isLoading`, because they come from the previous answer. A disabled link keeps the focus.
+ */
+export function Pager(shown: {
+  range: string;
+  links: Readonly<Record<string, string | null>>;
+  isLoading: boolean;
+}) {
   const toTop = (): void => browser.scrollTo(0, 0);
+  const link = (label: string, href: string | null): unknown =>
+    html`<a class="button" role="link" tabindex=${href === null ? -1 : 0} href=${href ?? undefined}
+      aria-disabled=${href === null} onClick=${href === null ? undefined : toTop}>${label}</a>`;
   return html`<nav class="pager" aria-label="Pages">
     <span class="quiet range">${shown.range}</span>
-    ${Object.entries(shown.links).map(
-      ([label, href]) => html`<a class="button" role="link" href=${href ?? undefined}
-        aria-disabled=${href === null} onClick=${href === null ? undefined : toTop}>${label}</a>`,
-    )}
+    ${Object.entries(shown.links).map(([label, href]) => link(label, shown.isLoading ? null : href))}
   </nav>`;
 }
 
-/** Calls `onKey` for a key that is pressed outside the text fields. */
+/** Calls `onKey` for a key that is pressed outside the text fields, or Escape in the search box. */
 export function useKey(key: string, onKey: () => void): void {
   useEffect(() => {
     const onPressed = (event: Pressed): void => {
-      if (event.key !== key || event.target.tagName === 'INPUT') return;
+      const { target } = event;
+      const leavesSearch = key === 'Escape' && target.getAttribute('type') === 'search';
+      if (event.key !== key || (target.tagName === 'INPUT' && !leavesSearch)) return;
       event.preventDefault();
       onKey();
     };

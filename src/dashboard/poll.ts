@@ -77,5 +77,6 @@ export function usePolled<Value>(
       return Math.min(PAUSE_MS_MAX, COSTLY_PAUSE_FACTOR * (Date.now() - startedMs));
     });
   }, [key]);
-  return { ...answered, isLoading: key !== null && answered.key !== key };
+  const isLoading = key !== null && answered.key !== key;
+  return { ...answered, problem: isLoading ? '' : answered.problem, isLoading };
 }

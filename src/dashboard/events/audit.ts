@@ -129,7 +129,7 @@ export function Audit(shown: ViewProps) {
         caller.auth_enabled &&
         html`<a class="button" href=${reads}>${hidesReads(shown) ? 'Show' : 'Hide'} my reads</a>`
       }
-      <${Pager} range=${range} links=${links} />
+      <${Pager} range=${range} links=${links} isLoading=${isLoading} />
     </div>
     <${Narrowed} caller=${caller} verb="audit" />
     <${Problem} polled=${polled} />

@@ -1,6 +1,6 @@
 /** The locks view: search, sorting and paging over all locks, and one lock beside the list. */
 import { useLayoutEffect, useMemo, useRef } from 'preact/hooks';
-import { linkWith } from '../address.js';
+import { linkWith, searchTextOf } from '../address.js';
 import { browser, type Element } from '../browser.js';
 import { formatCount } from '../format.js';
 import { html } from '../markup.js';
@@ -28,7 +28,8 @@ function rangeOf({ offset, locks, total }: LockPage): string {
 function Empty(shown: Pick<ViewProps, 'address'> & { page: LockPage; covers: string }) {
   const { page, address, covers } = shown;
   const where = covers && ` Searched: ${covers}.`;
-  const { q = '', session = '' } = address.parameters;
+  const { session = '' } = address.parameters;
+  const q = searchTextOf(address);
   if (page.total > 0) return html`<p class="empty">The locks of this page have been released.</p>`;
   if (q === '' && session === '') {
     return html`<p class="empty">No lock is held or waited for.${where}</p>`;
@@ -41,7 +42,7 @@ function Empty(shown: Pick<ViewProps, 'address'> & { page: LockPage; covers: str
 function LockList({ caller, address, clients, scope }: ViewProps) {
   const { q = '', session = '', after = '', before = '' } = address.parameters;
   const from = { cursor: before || after, isBackward: before !== '', limit: PAGE_ROWS };
-  const search = { contains: q, session, ...orderOf(address), ...from };
+  const search = { contains: searchTextOf(address), session, ...orderOf(address), ...from };
   const key = JSON.stringify([search, keyOf(scope)]);
   const polled = usePolled(key, () => searchShards(scope, search), 'costly');
   const page = polled.value;
@@ -55,7 +56,9 @@ function LockList({ caller, address, clients, scope }: ViewProps) {
     Previous: pageAt('before', page?.previous_cursor),
     Next: pageAt('after', page?.next_cursor),
   };
-  const pager = html`<${Pager} range=${page === null ? '' : rangeOf(page)} links=${links} />`;
+  const pager = html`<${Pager} range=${page === null ? '' : rangeOf(page)} links=${links}
+    isLoading=${polled.isLoading} />`;
+  const isEmpty = page?.locks.length === 0 && !polled.isLoading;
   const holder = clients.of(session)?.client_name ?? `session ${session.slice(0, 8)}`;
   const filter = html`<a class="pill info" title="Remove this filter"
     href=${linkWith(address, { ...FIRST_PAGE, session: null })}>
@@ -75,7 +78,7 @@ function LockList({ caller, address, clients, scope }: ViewProps) {
     ${page !== null && isStale(page) && stale}
     <${LockTable} page=${page} isLoading=${polled.isLoading} address=${address}
       clients=${clients} hasShards=${scope.isAll} />
-    ${page?.locks.length === 0 && html`<${Empty} ...${{ page, address, covers }} />`}
+    ${isEmpty && html`<${Empty} ...${{ page, address, covers }} />`}
     ${page !== null && page.total > page.locks.length && html`<div class="toolbar">${pager}</div>`}
     ${!allowsSome(caller, 'inventory') && html`<${Needs} what="Naming clients" verb="inventory" />`}
   </section>`;

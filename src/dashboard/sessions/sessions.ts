@@ -1,7 +1,7 @@
 /** The sessions view: the live sessions of the cluster, each with its client and its locks. */
 
 import type { SessionJson } from '../../views/json-types.js';
-import { linkTo, linkWith } from '../address.js';
+import { firstPageOf, linkTo, pageLinks, searchTextOf } from '../address.js';
 import { counted, formatDuration, NO_VALUE } from '../format.js';
 import { html } from '../markup.js';
 import { Pager, Problem, SearchBox, UserText } from '../parts.js';
@@ -47,11 +47,12 @@ function Row({ session, client, principal, count, nowMs }: Shown) {
 
 export function Sessions({ caller, address, clients, scope: { shard } }: ViewProps) {
   const { cursor = '', q = '' } = address.parameters;
+  const text = searchTextOf(address);
   const mayRead = allowsSome(caller, 'inventory');
   const named = usePolled(mayRead ? shard : null, () => readPrincipals(caller, shard), 'costly');
   const principals = named.value;
-  const load = () => readSessions({ shard, cursor, text: q, clients, principals });
-  const key = JSON.stringify([cursor, q, q && [...(principals ?? [])]]);
+  const load = () => readSessions({ shard, cursor, text, clients, principals });
+  const key = JSON.stringify([cursor, text, text && [...(principals ?? [])]]);
   const polled = usePolled(mayRead ? key : null, load, 'costly');
   const page = polled.value;
   useClients(clients, page?.sessions.map(({ session_id: id }) => id) ?? []);
@@ -61,17 +62,15 @@ export function Sessions({ caller, address, clients, scope: { shard } }: ViewPro
   if (!mayRead) {
     return html`<div class="card"><${Needs} what="Listing sessions" verb="inventory" /></div>`;
   }
-  const links = {
-    First: cursor === '' ? null : linkWith(address, { cursor: null }),
-    Next: page?.next_cursor ? linkWith(address, { cursor: page.next_cursor }) : null,
-  };
+  const links = pageLinks(address, 'cursor', page?.next_cursor);
   const range = page === null ? '' : `${page.sessions.length} on this page`;
-  const empty = q === '' ? 'No live session on this page.' : 'No session matches on this page.';
+  const empty = text === '' ? 'No live session on this page.' : 'No session matches on this page.';
   return html`<section class="card" aria-label="Sessions">
     <div class="toolbar">
       <h2>Sessions</h2><${Covers} text=${oneShard(shard)} />
-      <${SearchBox} label="Client, principal, address, id" value=${q} resets=${{ cursor: null }} />
-      <${Pager} range=${range} links=${links} />
+      <${SearchBox} label="Client, principal, address, id" value=${q}
+        resets=${firstPageOf('cursor')} />
+      <${Pager} range=${range} links=${links} isLoading=${polled.isLoading} />
     </div>
     <${Problem} polled=${polled} />
     <table id="sessions" class="stacked" aria-busy=${polled.isLoading}>
@@ -89,6 +88,6 @@ export function Sessions({ caller, address, clients, scope: { shard } }: ViewPro
         )}
       </tbody>
     </table>
-    ${page?.sessions.length === 0 && html`<p class="empty">${empty}</p>`}
+    ${page?.sessions.length === 0 && !polled.isLoading && html`<p class="empty">${empty}</p>`}
   </section>`;
 }

@@ -8,13 +8,12 @@ import type { Holder, Lock, Waiter } from '../locks/requests.js';
 import { DELAYS, usageText } from '../locks/usage-text.js';
 import { html } from '../markup.js';
 import type { ClientNames } from '../sessions/client-names.js';
+import { fitted } from './fitted-text.js';
 import { type Edge, type GraphNode, type Group, keptFor } from './graph.js';
 import { type Box, layOut, type Point } from './layout.js';
 
 /** Lengths in pixels. The margin leaves room for the outlines of the boxes. */
 const [ARROW, MARGIN, TEXT_PADDING] = [7, 2, 8];
-/** The average width of a character of a name, and of a note. */
-const [NAME_CHARACTER, NOTE_CHARACTER] = [7, 6];
 
 interface Label {
   readonly name: string;
@@ -54,14 +53,6 @@ function labelOf(node: GraphNode, clients: ClientNames): Label {
   return { name: counted(node.count, `more ${node.noun}`), note: 'not drawn' };
 }
 
-/** Keeps both ends, because names often differ only in the last characters. */
-function shortened(text: string, charactersMax: number): string {
-  const characters = [...printable(text)];
-  if (characters.length <= charactersMax) return characters.join('');
-  const half = Math.floor((charactersMax - 1) / 2);
-  return [...characters.slice(0, half), '…', ...characters.slice(-half)].join('');
-}
-
 interface ShownNode {
   readonly node: GraphNode;
   readonly box: Box;
@@ -73,16 +64,16 @@ interface ShownNode {
 function NodeBox({ node, box, label, isOnCycle, onPoint }: ShownNode) {
   const { x, y, width, height } = box;
   const room = width - 2 * TEXT_PADDING;
+  const note = fitted(label.note, 'note', room);
   const [enter, leave] = [true, false].map((isPointedAt) => () => onPoint(isPointedAt));
-  // The inner svg cuts off text that is wider than its characters suggest.
   return html`<a href=${label.href} class="node ${node.kind} ${isOnCycle ? 'cycle' : ''}"
     onMouseEnter=${enter} onMouseLeave=${leave} onFocus=${enter} onBlur=${leave}>
     <title>${printable(label.name)}</title>
     <rect x=${x} y=${y} width=${width} height=${height} rx=${node.kind === 'lock' ? 3 : 12} />
     <svg x=${x + TEXT_PADDING} y=${y} width=${room} height=${height}>
-      <text x="50%" y="50%" dy="-3">${shortened(label.name, room / NAME_CHARACTER)}</text>
+      <text x="50%" y="50%" dy="-3">${fitted(label.name, 'name', room)}</text>
       <text x="50%" y="50%" dy="12" class="note">
-        ${shortened(label.note, room / NOTE_CHARACTER)}
+        ${note !== printable(label.note) && html`<title>${printable(label.note)}</title>`}${note}
       </text>
     </svg>
   </a>`;

@@ -1,5 +1,6 @@
 /** The waits view: who waits for whom, among the locks with the longest queues. */
-import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { searchTextOf } from '../address.js';
 import { browser, type Element } from '../browser.js';
 import { ageText, isStale, type Lock, type LockPage, searchLocks } from '../locks/requests.js';
 import { searchShards } from '../locks/shard-search.js';
@@ -26,13 +27,18 @@ const FIGURE_FRAME = 18;
 
 interface Contention {
   readonly page: LockPage;
-  readonly locks: readonly Lock[];
+  /** Those with a lock that matches the search. */
+  readonly groups: readonly Group[];
   /** True if further locks have waiters. */
   readonly isCut: boolean;
 }
 
-async function readLocks(locks: readonly Lock[]): Promise<Lock[]> {
-  const pages = await Promise.all(locks.map(({ name }) => searchLocks({ name })));
+function awaitedOf({ locks }: LockPage): string[] {
+  return locks.filter(({ waiters }) => waiters > 0).map(({ name }) => name);
+}
+
+async function readLocks(names: readonly string[]): Promise<Lock[]> {
+  const pages = await Promise.all(names.map((name) => searchLocks({ name })));
   return pages.flatMap((page) => page.locks);
 }
 
@@ -44,24 +50,32 @@ function lasting(lock: Lock, later: Lock | undefined): Lock {
   return { ...lock, holders, queue: lock.queue.filter(({ place }) => places.has(place)) };
 }
 
-async function readContention(scope: Scope, contains: string): Promise<Contention> {
-  const page = await searchShards(scope, { ...LONGEST_QUEUES, contains, session: '', cursor: '' });
-  const awaited = page.locks.filter(({ waiters }) => waiters > 0);
-  let locks = await readLocks(awaited.slice(0, LOCKS_READ_MAX));
+/** A search also reads the longest queues, because its locks may be in a cycle with others. */
+async function readContention(scope: Scope, text: string): Promise<Contention> {
+  const search = (contains: string): Promise<LockPage> =>
+    searchShards(scope, { ...LONGEST_QUEUES, contains, session: '', cursor: '' });
+  const page = await search(text);
+  const matching = awaitedOf(page);
+  const others = text === '' || matching.length === 0 ? [] : awaitedOf(await search(''));
+  const names = [matching, others].flatMap((each) => each.slice(0, LOCKS_READ_MAX));
+  let locks = await readLocks([...new Set(names)]);
   // The locks are read at different times. What two rounds both show was true all at once.
   if (groupsOf(locks).some(({ cycleLocks }) => cycleLocks > 0)) {
-    const later = new Map((await readLocks(locks)).map((lock) => [lock.name, lock]));
+    const again = await readLocks(locks.map(({ name }) => name));
+    const later = new Map(again.map((lock) => [lock.name, lock]));
     locks = locks.map((lock) => lasting(lock, later.get(lock.name)));
   }
-  const isCut = awaited.length > LOCKS_READ_MAX;
-  return { page, locks: locks.filter(({ waiters }) => waiters > 0), isCut };
+  const groups = groupsOf(locks.filter(({ waiters }) => waiters > 0)).filter(({ nodes }) =>
+    nodes.some((node) => node.kind === 'lock' && matching.includes(node.lock.name)),
+  );
+  return { page, groups, isCut: Math.max(matching.length, others.length) > LOCKS_READ_MAX };
 }
 
 function Notices({ contention: { page, isCut } }: { contention: Contention }) {
   const stale = html`<p class="notice warning">${ageText(page.age_ms)}</p>`;
   const cut = html`<p class="notice info" id="cut">
-    Only the ${LOCKS_READ_MAX} locks with the longest queues are drawn, so a chain or cycle may be
-    incomplete. Search to see others.
+    Only the ${LOCKS_READ_MAX} longest queues are read, and as many that match a search, so a chain
+    ${' '}or cycle may be incomplete.
   </p>`;
   return html`<${MissingShards} missing=${page.missing} />${isStale(page) && stale}${isCut && cut}`;
 }
@@ -85,11 +99,12 @@ function Figures(shown: { groups: readonly Group[]; clients: ClientNames; isLoad
 
 export function Waits({ caller, address, clients, scope }: ViewProps) {
   const { q = '' } = address.parameters;
+  const text = searchTextOf(address);
   const mayList = allowsSome(caller, 'list');
-  const key = JSON.stringify([q, keyOf(scope)]);
-  const polled = usePolled(mayList ? key : null, () => readContention(scope, q), 'costly');
+  const key = JSON.stringify([text, keyOf(scope)]);
+  const polled = usePolled(mayList ? key : null, () => readContention(scope, text), 'costly');
   const contention = polled.value;
-  const groups = useMemo(() => groupsOf(contention?.locks ?? []), [contention]);
+  const groups = contention?.groups ?? [];
   const nodes = groups.flatMap((group) => group.nodes);
   useClients(
     clients,
@@ -102,7 +117,8 @@ export function Waits({ caller, address, clients, scope }: ViewProps) {
     contention?.page.missing?.map(({ shard }) => shard),
   );
   const where = covers && ` Searched: ${covers}.`;
-  const nobody = q === '' ? 'Nobody is waiting.' : 'Nobody waits for a lock that matches.';
+  const isEmpty = contention?.groups.length === 0 && !polled.isLoading;
+  const nobody = text === '' ? 'Nobody is waiting.' : 'Nobody waits for a lock that matches.';
   return html`<section class="card" aria-label="Waits">
     <div class="toolbar">
       <h2>Who waits for whom</h2><${Covers} text=${covers} />
@@ -112,7 +128,7 @@ export function Waits({ caller, address, clients, scope }: ViewProps) {
     <${Problem} polled=${polled} />
     ${contention && html`<${Notices} contention=${contention} />`}
     <${Figures} groups=${groups} clients=${clients} isLoading=${polled.isLoading} />
-    ${contention && groups.length === 0 && html`<p class="empty">${nobody}${where}</p>`}
+    ${isEmpty && html`<p class="empty">${nobody}${where}</p>`}
     <p class="quiet footnote">
       A dashed arrow leads from an owner or session to the lock that it waits for, and a solid one
       from a lock to its holder. A cycle is a deadlock unless one of its parties releases while it
