@@ -128,6 +128,9 @@ export const SNAPSHOT_CHUNK_BYTES = 1 << 20;
 /** Entries, or bytes of entries, applied since the last snapshot after which the next is made. */
 export const SNAPSHOT_ENTRIES = 100_000;
 export const SNAPSHOT_LOG_BYTES = 256 << 20;
+/** A log that spans this time and has these bytes gets a snapshot, which bounds a history query. */
+export const SNAPSHOT_SPAN_MS = 600_000;
+export const SNAPSHOT_SPAN_BYTES = 8 << 20;
 /** Entries before a snapshot that stay in the log for followers that are a little behind. */
 export const LOG_TAIL_ENTRIES = 10_000;
 

@@ -101,6 +101,8 @@ export interface CompactionPolicy {
   /** Entries, or bytes of entries, applied since the last snapshot after which one is made. */
   readonly entries: number;
   readonly logBytes: number;
+  /** Cluster time after which less log is enough; absent: never. */
+  readonly spanMs?: number;
   /** Under heavy load, the fraction of logBytes that triggers the first snapshot; default 1. */
   readonly firstShare?: number;
   /** Entries before a snapshot that stay in the log. */

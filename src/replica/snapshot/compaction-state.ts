@@ -7,6 +7,8 @@ import {
   SEGMENT_BYTES_MAX,
   SNAPSHOT_ENTRIES,
   SNAPSHOT_LOG_BYTES,
+  SNAPSHOT_SPAN_BYTES,
+  SNAPSHOT_SPAN_MS,
 } from '../../limits.js';
 import type { CompactionPolicy } from '../base/options.js';
 import {
@@ -26,6 +28,7 @@ export const DEFAULT_POLICY: CompactionPolicy = {
   entries: SNAPSHOT_ENTRIES,
   logBytes: SNAPSHOT_LOG_BYTES,
   tailEntries: LOG_TAIL_ENTRIES,
+  spanMs: SNAPSHOT_SPAN_MS,
 };
 
 /** Node ids that differ by less have different bounds on entries. */
@@ -33,10 +36,12 @@ const STAGGER_STEPS = 8;
 const STAGGER_SHARE = 0.04;
 /** Number of distinct offsets for the first snapshot under heavy load. */
 const TURNS = 5;
+/** Snapshots that are due by time take at most a fifth of the history. */
+const SPAN_SNAPSHOTS = 4;
 
 /**
  * Staggers the policy by node id, because otherwise all nodes would snapshot, and slow down, at the
- * same entry. The entry threshold is up to 28 % lower. The byte threshold, which heavy load reaches
+ * same entry. The thresholds of entries and time are up to 28 % lower. The byte threshold, which heavy load reaches
  * every half minute, gets a different phase.
  */
 export function staggeredPolicy(nodeId: number): CompactionPolicy {
@@ -44,6 +49,7 @@ export function staggeredPolicy(nodeId: number): CompactionPolicy {
   return {
     ...DEFAULT_POLICY,
     entries: Math.round(SNAPSHOT_ENTRIES * share),
+    spanMs: Math.round(SNAPSHOT_SPAN_MS * share),
     firstShare: 1 - ((nodeId - 1) % TURNS) / TURNS,
   };
 }
@@ -62,6 +68,9 @@ export class Compaction {
   hasLagged = false;
   private entriesSince = 0;
   private bytesSince = 0;
+  /** The cluster times of the first and the last of those entries. */
+  private firstStampMs = 0;
+  private lastStampMs = 0;
   /** Records of each table that applied entries have paid for, and that no turn has hashed yet. */
   private hashCredit = 0;
   /** Counting began at a start or an install, perhaps at the same entry as on another node. */
@@ -69,7 +78,9 @@ export class Compaction {
 
   constructor(readonly policy: CompactionPolicy) {}
 
-  onApplied(bytes: number): void {
+  onApplied(bytes: number, stampMs = 0): void {
+    if (this.entriesSince === 0) this.firstStampMs = stampMs;
+    this.lastStampMs = stampMs;
     this.entriesSince += 1;
     this.bytesSince += bytes;
     if (Math.min(1 - this.shareOfEntries, this.shareOfBytesLeft) > HASH_AHEAD_SHARE) return;
@@ -159,6 +170,13 @@ export class Compaction {
     if (appliedIndex <= this.snapshotIndex) return false;
     if (this.entriesSince >= this.policy.entries) return true;
     if (isLow && this.bytesSince >= SEGMENT_BYTES_MAX) return true;
-    return this.isHeavyLoad && this.bytesSince >= this.snapshotBytes;
+    return (this.isHeavyLoad && this.bytesSince >= this.snapshotBytes) || this.spansLong;
+  }
+
+  /** A history query replays from the last snapshot before its range, so that must be near. */
+  private get spansLong(): boolean {
+    const { spanMs = Number.POSITIVE_INFINITY } = this.policy;
+    if (this.lastStampMs - this.firstStampMs < spanMs) return false;
+    return this.bytesSince >= Math.max(SNAPSHOT_SPAN_BYTES, SPAN_SNAPSHOTS * this.snapshotBytes);
   }
 }

@@ -164,7 +164,7 @@ function closeEntry(state: ApplyContext, entry: Entry, callers: PendingBatch | n
   applying.queue.release();
   applying.endedAtUs = state.nowUs;
   state.appliedIndex = entry.index;
-  state.compaction.onApplied(entry.data.length);
+  state.compaction.onApplied(entry.data.length, state.machine.now);
   state.options.onApplied?.(entry.data.length);
   counters.applied_entries += 1;
   counters.applied_operations += applying.position;

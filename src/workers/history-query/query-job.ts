@@ -125,7 +125,8 @@ export class QueryJob {
         span.startMs = moment.atMs;
         span.isEstimated = moment.isEstimated;
       } else {
-        span.startMs = Math.max(0, since + log.offsetAt(baseBefore(log, revision) ?? log.bases[0]));
+        const estimateMs = since + log.offsetAt(baseBefore(log, revision) ?? log.bases[0]);
+        span.startMs = Math.max(0, Math.min(estimateMs, log.timeOf(base), this.query.untilMs));
         if (revision > this.query.position.after) older.push(span);
       }
       yield;
@@ -164,7 +165,11 @@ export class QueryJob {
     const here = this.positionAt(replay, true, skip);
     const { open } = this.tracker;
     for (const [key, span] of open) if (!this.isWanted(span)) open.delete(key);
-    const spans = [...open.values()].sort((one, other) => one.revision - other.revision);
+    // The order must not depend on whether this job has seen the start of a span.
+    const rankOf = ({ token, revision }: Span): number => token || revision;
+    const spans = [...open]
+      .sort(([key, one], [next, other]) => rankOf(one) - rankOf(other) || (key < next ? -1 : 1))
+      .map(([, span]) => span);
     const end = { last: replay.last };
     yield* findEnds(this.log, replay, this.tracker);
     yield* this.add(spans, here, end);
@@ -184,8 +189,11 @@ export class QueryJob {
   }
 
   private isWanted({ revision, startMs, endMs }: Span): boolean {
-    const { position, untilMs } = this.query;
-    return revision > position.after && Math.min(startMs, endMs ?? startMs) <= untilMs;
+    const { position, sinceMs, untilMs } = this.query;
+    // After a change of the leader, an end may be earlier than its start.
+    const times = [startMs, endMs ?? Number.POSITIVE_INFINITY];
+    const overlaps = Math.min(...times) <= untilMs && Math.max(...times) >= sinceMs;
+    return overlaps && revision > position.after;
   }
 
   /** A later leader's clock may be behind, so that its entries fall into the range again. */

@@ -1,9 +1,10 @@
 /** The data directory and the backup of every feature level open whole in this build. */
 import fs from 'node:fs';
 import t, { type Test } from 'tap';
-import { connect } from '../../../src/client/index.js';
+import { type Client, connect } from '../../../src/client/index.js';
 import { FEATURE_LEVEL_MAX } from '../../../src/schema/commands.js';
 import { FEATURE_LEVEL_TAIL } from '../../../src/storage/tail/write-ahead-tail.js';
+import type { AuditJson } from '../../../src/views/json-types.js';
 import { readPage } from '../../docs/markdown.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 import { runInProcess } from '../harness/cli-in-process.js';
@@ -91,6 +92,21 @@ class Stored extends Unpacked<Contents> {
   }
 }
 
+/** Each stored grant and wait has its span, with its recorded time or else an estimate. */
+async function checkHistory(t: Test, client: Client, audit: readonly AuditJson[]): Promise<void> {
+  const { spans } = await client.history({ prefix: '', since: 0 });
+  const begins = audit.filter(({ type }) => type === 'granted' || type === 'queued');
+  const told = begins.map(({ revision }) => {
+    const span = spans.find((each) => each.revision === revision);
+    return [span?.name, span?.principal, span?.isEstimated ? undefined : span?.startMs];
+  });
+  t.ok(begins.length > 0);
+  t.strictSame(
+    told,
+    begins.map(({ name, principal, wall_time_ms }) => [name, principal, wall_time_ms]),
+  );
+}
+
 async function openDirectory(t: Test, archive: Archive): Promise<void> {
   const stored = new Stored(t, archive);
   const { revision, digest, tokens, leaseId, audit } = stored.contents;
@@ -126,6 +142,7 @@ async function openDirectory(t: Test, archive: Archive): Promise<void> {
   for (const [name, token] of Object.entries(tokens)) {
     t.equal((await client.get(name, PATIENT)).holder?.token, token, name);
   }
+  await checkHistory(t, archive.isShard ? client.shard('main') : client, audit as AuditJson[]);
   const admin = stored.contents.authTokens?.admin;
   t.equal(await releaseById(cluster.httpUrl(1), leaseId, admin), 200, 'an old lease id works');
   t.ok((await client.get('held/alone', PATIENT)).holder!.token > revision, 'the waiter is granted');

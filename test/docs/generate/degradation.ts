@@ -134,10 +134,10 @@ export const DEGRADATION: readonly DegradationRow[] = [
   {
     dependency: 'event history',
     timeOut: `pages in slices of ${HISTORY_SLICE_MS} ms`,
-    retry: 'once; then the history restarts at the newest snapshot',
-    circuit: 'open until the next snapshot',
+    retry: 'once; nothing is deleted',
+    circuit: 'open until the next snapshot or repair',
     mode: 'reject',
-    does: 'older pages are COMPACTED here; other nodes may have them; locks are unaffected',
+    does: 'events up to the next snapshot are COMPACTED here; other nodes may have them; locks are unaffected',
     metric: 'holdfast_audits_compacted_total',
     code: 'src/server/disk/history.ts',
     test: 'test/unit/workers/history.test.ts',

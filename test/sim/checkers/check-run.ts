@@ -26,6 +26,7 @@ import { checkLinearizability } from './linearizability.js';
 import { checkMembers } from './members.js';
 import { checkModel } from './model.js';
 import { checkOperators, forcedEnds } from './operators.js';
+import { checkSpans } from './spans.js';
 import type { Verdict } from './verdict.js';
 
 /** Clocks run at most so much faster than true time, in the wildest of seeds and in the others. */
@@ -82,5 +83,5 @@ export function checkRun(run: FinishedRun): Verdict[] {
     verdicts.push(checkBeliefs(history, forcedEnds(events)), checkClusterTime(entries, stalls));
     verdicts.push(checkPulses(entries, stalls, run.healedUs));
   }
-  return verdicts;
+  return [...verdicts, checkSpans(entries, settings)];
 }

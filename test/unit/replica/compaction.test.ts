@@ -47,3 +47,21 @@ t.test('after an install, only a heavy load brings the next snapshot forward', a
   t.ok(isDueAfter(policy.entries / 10), 'a quarter of the bytes in a tenth of the entries');
   t.notOk(isDueAfter(policy.entries / 2), 'not in half of them');
 });
+
+t.test(
+  'a log that spans ten minutes gets a snapshot, if it is large beside the last',
+  async (t) => {
+    const isDueAfter = (minutes: number, logMib: number, snapshotMib: number): boolean => {
+      const node = new Compaction(staggeredPolicy(1));
+      node.onSnapshot(1, snapshotMib << 20);
+      node.onApplied(logMib << 20, 5_000_000);
+      node.onApplied(1, 5_000_000 + minutes * 60_000);
+      return node.isDue(3, false);
+    };
+    t.ok(isDueAfter(10, 8, 2));
+    t.strictSame(
+      [isDueAfter(9, 8, 2), isDueAfter(60, 7, 1), isDueAfter(60, 8, 3)],
+      [false, false, false],
+    );
+  },
+);

@@ -1,10 +1,11 @@
 /** A history without files: the initial state, from which a query replays the entries that it gets. */
 import { LockMachine } from '../../../src/core/locks/lock-machine.js';
-import type { SpanRequest } from '../../../src/replica/ports.js';
+import type { SpanPage, SpanRequest } from '../../../src/replica/ports.js';
 import { defaultSettings, type Settings } from '../../../src/schema/settings.js';
 import type { HistoryBase } from '../../../src/storage/history/history-directory.js';
 import { HistoryBases, type Sliced } from '../../../src/workers/history-bases.js';
-import { QueryRunner, type SpanAnswer } from '../../../src/workers/history-query/query-runner.js';
+import { QueryJob } from '../../../src/workers/history-query/query-job.js';
+import { TimedLog } from '../../../src/workers/history-query/timed-log.js';
 
 const INITIAL = { index: 0, revision: 0, directory: '', stampMs: 0, lastIndex: Infinity };
 
@@ -28,7 +29,13 @@ export function spansIn(
   log: readonly Uint8Array[],
   { query, limit, head }: Omit<SpanRequest, 'entryAt'>,
   settings = defaultSettings(),
-): SpanAnswer {
-  const runner = new QueryRunner(new MemoryBases(settings), Infinity);
-  return runner.answer({ query, limit, head: { ...head, unsealed: log.slice(0, head.index) } });
+): SpanPage {
+  const unsealed = log.slice(0, head.index);
+  const job = new QueryJob(new TimedLog(new MemoryBases(settings), { ...head, unsealed }), query);
+  job.limit = limit;
+  for (const steps = job.run(); ; ) {
+    const step = steps.next();
+    const found = step.done ? step.value : job.found;
+    if (found !== null) return { ...found, work: job.log.work };
+  }
 }
