@@ -1,6 +1,6 @@
 /**
  * Times a history query of ten minutes on two real nodes, of which one has ten times the history of
- * the other. Both have the default settings, and clocks that skip a minute after each burst of locks.
+ * the other. Both have the default settings, and clocks that skip a minute after each burst.
  *
  *     node src/tools/exec.mjs native-bench/history-range.ts [--minutes 30] [--locks 5000]
  */

@@ -59,7 +59,7 @@ export function useHealth(isAllowed: boolean, shard: string): Polled<Health> {
   return usePolled(isAllowed ? 'health' : null, () => read<Health>('v1/cluster/health', { shard }));
 }
 
-/** The number of shards in the scope that have no leader. A cluster without shards counts as one. */
+/** The number of shards in the scope that have no leader. A plain cluster counts as one. */
 export function useLeaderless(mayReadHealth: boolean, health: Health | null, scope: Scope): number {
   const polled = usePolled(mayReadHealth ? null : keyOf(scope), () =>
     readEach(scope, readIsLeaderless),

@@ -81,7 +81,7 @@ export function Pager(shown: {
       aria-disabled=${href === null} onClick=${href === null ? undefined : toTop}>${label}</a>`;
   return html`<nav class="pager" aria-label="Pages">
     <span class="quiet range">${shown.range}</span>
-    ${Object.entries(shown.links).map(([label, href]) => link(label, shown.isLoading ? null : href))}
+    ${Object.entries(shown.links).map(([label, to]) => link(label, shown.isLoading ? null : to))}
   </nav>`;
 }
 

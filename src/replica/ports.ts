@@ -184,7 +184,7 @@ export interface SpanPage {
 
 /** Called by a HistoryPort on the main thread, never from inside its methods. */
 export interface HistoryEvents {
-  /** Null: it cannot be read. `resumesAt` is then the next revision that may be, if one is known. */
+  /** Null: it cannot be read. `resumesAt` is then the next revision that may be, or 0. */
   onHistory(readId: number, page: HistoryPage | null, resumesAt?: number): void;
   onSpans(page: SpanPage): void;
 }

@@ -10,7 +10,7 @@ export const HISTORY_BYTES_KEPT = 512 << 20;
 export const HISTORY_IDLE_MS = 30_000;
 /** Damage in the history is logged once in this time, however many reads meet it. */
 export const HISTORY_FAULT_LOG_MS = 60_000;
-/** Recent entries, and their bytes, that a history query takes from memory. More: the log is sealed. */
+/** Entries, and their bytes, that a history query takes from memory. More: the log is sealed. */
 export const HISTORY_UNSEALED_ENTRIES_MAX = 4_096;
 export const HISTORY_UNSEALED_BYTES_MAX = 1 << 20;
 /** Slots that the memory scrub rehashes per tick. */

@@ -1,7 +1,7 @@
 /**
  * A node's metrics, one row each. Names and types are stable, because dashboards and alerts use
- * them. Labels have low cardinality (operations, codes, causes, some tenants) and never hold a lock name, a
- * principal or an id.
+ * them. Labels have low cardinality (operations, codes, causes, some tenants) and never hold a lock
+ * name, a principal or an id.
  */
 
 import { MS_PER_S, US_PER_S } from '../collections/units.js';

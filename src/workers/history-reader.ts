@@ -137,7 +137,7 @@ export class HistoryReader {
     }
   }
 
-  /** The first revision after `from` at which a base begins; 0 if there is none, or it is unknown. */
+  /** The first revision after `from` at which a base begins; 0 if none is known. */
   resumesAfter(from: number): number {
     try {
       return (this.bases.list().find(({ revision }) => revision >= from)?.revision ?? -1) + 1;

@@ -240,13 +240,13 @@ const showCommand: CommandSpec = {
   summary: 'show past and new committed events, with their causes',
   details:
     'Each line shows the revision, time, lock, event, whose lease or wait it is, and the cause: ' +
-    'the command with its request ' +
-    'id and principal, or `by time` for an expiry. For one lock at a time of day, use `history`. The time of day is in UTC, and is followed ' +
-    'by the cluster time, which stands still in an outage. An event from before feature level ' +
-    '10 has its age in cluster time instead of a time of day. The nodes’ ' +
-    '--history-mib limits how many events are kept; asking ' +
-    'for older ones fails with COMPACTED. With --json, each line is one event with a ' +
-    'permanent id. Each shard has its own stream, so with several the command needs --shard.',
+    'the command with its request id and principal, or `by time` for an expiry. For one lock at ' +
+    'a time of day, use `history`. The time of day is in UTC, and is followed by the cluster ' +
+    'time, which stands still in an outage. An event from before feature level 10 has its age ' +
+    'in cluster time instead of a time of day. The nodes’ --history-mib limits how many events ' +
+    'are kept; asking for older ones fails with COMPACTED. With --json, each line is one event ' +
+    'with a permanent id. Each shard has its own stream, so with several the command needs ' +
+    '--shard.',
   arguments: [],
   options: [
     PREFIX,

@@ -129,12 +129,13 @@ export const historyCommand: CommandSpec = {
   scope: 'all',
   summary: 'show who held and who waited for a lock at a time',
   details:
-    'Prints each hold, wait and delay that overlaps the time, with its start, end, token, outcome, ' +
-    'principal, process and metadata. A TIME is 03:12, 2h (ago), yesterday, "yesterday 03:12", a ' +
-    'date, ISO 8601, or seconds since 1970. Without a zone it is local time. It stands for as much ' +
-    'as it leaves open, so 03:12 is that minute. A time that no member or shard can answer for is ' +
-    'printed as unknown, and the exit code is then 1. It needs the verb audit, and inventory for ' +
-    'processes and metadata. With --json, each line is a page as in HTTP.',
+    'Prints each hold, wait and delay that overlaps the time, with its start, end, token, ' +
+    'outcome, principal, process and metadata. A TIME is 03:12, 2h (ago), yesterday, "yesterday ' +
+    '03:12", a date, ISO 8601, or seconds since 1970. Without a zone it is local time. It ' +
+    'stands for as much as it leaves open, so 03:12 is that minute. A time that no member or ' +
+    'shard can answer for is printed as unknown, and the exit code is then 1. It needs the verb ' +
+    'audit, and inventory for processes and metadata. With --json, each line is a page as in ' +
+    'HTTP.',
   arguments: [{ name: 'NAME', summary: 'the lock', isRequired: false }],
   options: [
     optional('prefix', anyText('PREFIX'), 'in place of NAME: all locks with this prefix'),

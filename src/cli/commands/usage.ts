@@ -102,9 +102,9 @@ export const usageCommand: CommandSpec = {
   scope: 'all',
   summary: 'show what each tenant and principal holds, beside its quotas',
   details:
-    'The one with most leases comes first. As in a quota, leases include waits. It needs only the ' +
-    'verb inventory, which can change nothing. Each shard applies the quotas by itself, so with ' +
-    'shards there is a row for each, and a sum for each tenant.',
+    'The one with most leases comes first. As in a quota, leases include waits. It needs only ' +
+    'the verb inventory, which can change nothing. Each shard applies the quotas by itself, so ' +
+    'with shards there is a row for each, and a sum for each tenant.',
   arguments: [],
   options: CLUSTER_OPTIONS,
   examples: [{ args: 'usage', description: 'who fills the cluster' }],

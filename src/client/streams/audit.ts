@@ -47,7 +47,7 @@ export interface AuditPage {
 export interface AuditOptions {
   /** Only locks whose name starts so; absent: all. */
   readonly prefix?: string;
-  /** First revision, or 'oldest': the oldest that any member keeps. Absent: what happens from now on. */
+  /** First revision, or 'oldest': the oldest that any member keeps. Absent: from now on. */
   readonly from?: number | 'oldest';
   /** Resumes after the page with this checkpoint. Excludes `from` and `prefix`. */
   readonly checkpoint?: AuditCheckpoint;

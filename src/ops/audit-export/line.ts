@@ -41,7 +41,8 @@ function byWhom(event: Json): string {
   if (command === null) return 'by time';
   const request = event['request_id'] ?? event['sequence'];
   const named = request === null ? '' : ` ${request}`;
-  return `by ${command}${named} of ${principalText(actor, name)}${detailIn(event)}${attributionIn(event)}`;
+  const who = principalText(actor, name);
+  return `by ${command}${named} of ${who}${detailIn(event)}${attributionIn(event)}`;
 }
 
 /**

@@ -1,4 +1,4 @@
-/** Finds where the audit stream begins, and says so whenever a reader would otherwise assume more. */
+/** Finds where the audit stream begins, and says so if a reader could assume more. */
 import type { AuditPages, WirePage } from '../../client/streams/audit-pages.js';
 import { BadTime, readRange } from '../../views/history/time-range.js';
 

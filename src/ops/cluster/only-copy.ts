@@ -67,8 +67,9 @@ export async function onlyCopyWarning(
   );
   const until = `revision ${best.revision}${kept?.time ?? ''}`;
   if (!own)
-    return `node ${nodeId} does not answer; no other member that does has the history before ${until}`;
+    return `node ${nodeId} does not answer, and no member that does has events before ${until}`;
   if (own.revision >= best.revision) return null;
   const who = starts.includes(null) ? 'of the members that answer, only node' : 'only node';
-  return `${who} ${nodeId} has the history from revision ${own.revision}${own.time} until ${until}; the cluster loses that with it`;
+  const period = `from revision ${own.revision}${own.time} until ${until}`;
+  return `${who} ${nodeId} has the history ${period}; the cluster loses that with it`;
 }

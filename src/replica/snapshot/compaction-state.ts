@@ -41,8 +41,8 @@ const SPAN_SNAPSHOTS = 4;
 
 /**
  * Staggers the policy by node id, because otherwise all nodes would snapshot, and slow down, at the
- * same entry. The thresholds of entries and time are up to 28 % lower. The byte threshold, which heavy load reaches
- * every half minute, gets a different phase.
+ * same entry. The thresholds of entries and time are up to 28 % lower. The byte threshold, which
+ * heavy load reaches every half minute, gets a different phase.
  */
 export function staggeredPolicy(nodeId: number): CompactionPolicy {
   const share = 1 - STAGGER_SHARE * ((nodeId - 1) % STAGGER_STEPS);

@@ -36,7 +36,7 @@ export interface HistoryBase {
 }
 
 export interface HistoryShape {
-  /** The bases after the last recorded gap, the oldest first; never empty where a node has served. */
+  /** The bases after the last recorded gap, oldest first; never empty once a node has served. */
   readonly bases: readonly HistoryBase[];
   /** The oldest base of all, which may be before a gap. */
   readonly earliest: HistoryBase | undefined;

@@ -83,7 +83,7 @@ class PageReader {
   }
 
   /** Takes the next part from the first member that has it. */
-  private async step(): Promise<void> {
+  private async step(isRetry = false): Promise<void> {
     const { ids } = this.members;
     const { nodeId: last } = this.cursor;
     const lacking: HistoryPart[] = [];
@@ -92,8 +92,11 @@ class PageReader {
       if (part?.state === 'lacks' || part?.state === 'stale') lacking.push(part);
       else if (part !== null) return this.take(nodeId, part);
     }
-    if (lacking.length === 0) throw this.lastError;
-    this.passGap(lacking);
+    if (lacking.length > 0) return this.passGap(lacking);
+    if (isRetry) throw this.lastError;
+    // A member that has only just lost its leader answers at the second attempt.
+    this.failed.clear();
+    return this.step(true);
   }
 
   /** Null if the member has failed. */
@@ -150,7 +153,7 @@ class PageReader {
     this.cursor = { ...this.cursor, position, isBeforeGap: false };
   }
 
-  /** No member has the next part. The spans that are open come first, as they may end in the gap. */
+  /** No member has the next part. Open spans come first, because they may end in the gap. */
   private passGap(lacking: readonly HistoryPart[]): void {
     const { position, isBeforeGap, atMs, untilMs } = this.cursor;
     if (isBeforeGap) {

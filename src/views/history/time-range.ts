@@ -38,10 +38,14 @@ const DEFAULT_MS = HOUR_MS;
 const SKEW_MS = MINUTE_MS;
 const FORMS = 'give a time such as 03:12, 2h (ago), yesterday, 2027-01-08 or 2027-01-08T03:12:00Z';
 
-const DATE = String.raw`(?<year>\d{4})(?:[-/](?=\d\d?[-/])|(?=\d{4}))(?<month>\d\d?)[-/]?(?<day>\d\d?)`;
+/** Without separators, month and day need two digits each. */
+const YEAR = String.raw`(?<year>\d{4})(?:[-/](?=\d\d?[-/])|(?=\d{4}))`;
+const DATE = String.raw`${YEAR}(?<month>\d\d?)[-/]?(?<day>\d\d?)`;
 const DAY = `(?:${DATE}|(?<word>today|yesterday))`;
-const CLOCK = String.raw`(?<hour>\d\d?)(?::?(?<minute>\d\d)(?::?(?<second>\d\d)(?:[.,](?<fraction>\d{1,9}))?)?)?`;
-const ZONE = String.raw`(?<zone>z|utc|gmt|(?:utc|gmt)?(?<sign>[+-])(?<hours>\d\d)(?::?(?<minutes>\d\d))?)`;
+const SECOND = String.raw`(?::?(?<second>\d\d)(?:[.,](?<fraction>\d{1,9}))?)?`;
+const CLOCK = String.raw`(?<hour>\d\d?)(?::?(?<minute>\d\d)${SECOND})?`;
+const OFFSET = String.raw`(?<sign>[+-])(?<hours>[01]\d)(?::?(?<minutes>[0-5]\d))?`;
+const ZONE = `(?<zone>z|utc|gmt|(?:utc|gmt)?${OFFSET})`;
 const TIME = `${CLOCK}(?: ?(?<half>am|pm))?`;
 const PATTERN = new RegExp(`^${DAY}?(?:(?:^|[t _])${TIME})?(?: ?${ZONE})?$`);
 
@@ -105,7 +109,7 @@ function periodsOf(text: string, basis: TimeBasis, nearMs: number): Period[] {
   });
 }
 
-/** A time of day is the latest one that has begun, or with `afterMs` the first that ends after it. */
+/** A time of day is the latest that has begun, or with `afterMs` the first that ends after it. */
 function periodOf(field: keyof GivenTimes, given: GivenTimes, basis: TimeBasis, afterMs?: number) {
   const value = given[field];
   const { nowMs } = basis;

@@ -1,4 +1,4 @@
-/** The answer of one node to a `history` request, and the position at which such a request reads. */
+/** The answer of one node to a `history` request, and the position at which it reads. */
 import type { PackValue } from '../msgpack/writer.js';
 
 /**

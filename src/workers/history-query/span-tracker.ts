@@ -70,7 +70,7 @@ export class SpanTracker {
 
   constructor(private readonly chosen: Names) {}
 
-  /** Opens a span for each claim, and yields it with the claim, so that the caller sets its start. */
+  /** Opens a span for each claim, and yields both, so that the caller sets its start. */
   *begin(machine: LockMachine): Generator<readonly [Span, Claim], void> {
     const { claims } = machine;
     for (const each of this.chosen.names) {

@@ -172,15 +172,19 @@ t.test('usage, top and the metrics show who holds what', async (t) => {
 });
 
 /** The commands of the runbooks that change something, or need a node's files. */
-const REMEDIES =
-  /^(init|guard|snapshot|transfer|quota set|auth issuer set|audit retry|shard (sync|rejoin)|admin (dis|en|force)|verify --(repair|scrub))/;
+const REMEDIES = [
+  /^(init|guard|snapshot|transfer|quota set|auth issuer set|audit retry)/,
+  /^(shard (sync|rejoin)|admin (dis|en|force)|verify --(repair|scrub))/,
+];
 
 t.test('the role for an engineer on call can follow every diagnosis of the runbooks', async (t) => {
   const page = readPage('docs/operations/runbooks.md');
   const written = [...codeSpans(page), ...page.split('\n')].flatMap(
     (text) => /^holdfast (.*)/.exec(text)?.[1] ?? [],
   );
-  const commands = [...new Set(written)].filter((command) => !REMEDIES.test(command));
+  const commands = [...new Set(written)].filter(
+    (command) => !REMEDIES.some((each) => each.test(command)),
+  );
   t.ok(commands.includes('usage'));
   for (const command of commands) {
     const { status, err } = await holdfast('paged', ...command.split(' '));

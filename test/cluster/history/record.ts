@@ -1,4 +1,4 @@
-/** Plays scenes with real clients, and records who really held and waited, and between which times. */
+/** Plays scenes with real clients, and records who really held and waited, and when. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -8,7 +8,7 @@ import { waitFor } from '../harness/wait-for.js';
 import { LONG, WHY } from '../shards/sharded.js';
 
 const CRASHER = compiledFile('test/cluster/history/crashing-holder.ts');
-/** The holder is killed long before this, unless the machine is slow: then it expires all the same. */
+/** On a slow machine the lease may expire before its holder is killed, with the same record. */
 const CRASHER_TTL_MS = 2_000;
 
 /** The earliest and the latest time of day at which something can have happened. */

@@ -137,7 +137,7 @@ export const DEGRADATION: readonly DegradationRow[] = [
     retry: 'once; nothing is deleted',
     circuit: 'open until the next snapshot or repair',
     mode: 'reject',
-    does: 'events up to the next snapshot are COMPACTED here; other nodes may have them; locks are unaffected',
+    does: 'events up to the next snapshot are COMPACTED here; other nodes may have them',
     metric: 'holdfast_audits_compacted_total',
     code: 'src/server/disk/history.ts',
     test: 'test/unit/workers/history.test.ts',

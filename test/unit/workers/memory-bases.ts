@@ -1,4 +1,4 @@
-/** A history without files: the initial state, from which a query replays the entries that it gets. */
+/** A history without files: the initial state, from which a query replays its entries. */
 import { LockMachine } from '../../../src/core/locks/lock-machine.js';
 import type { SpanPage, SpanRequest } from '../../../src/replica/ports.js';
 import { defaultSettings, type Settings } from '../../../src/schema/settings.js';

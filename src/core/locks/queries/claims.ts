@@ -1,4 +1,4 @@
-/** Lists all holders, waiters and delays of locks, also the overdue ones that no entry has ended. */
+/** Lists all holders, waiters and delays of locks, also overdue ones that no entry has ended. */
 import type { IdWords } from '../../../schema/rows/define.js';
 import type { LeaseOptions } from '../../../schema/rows/lease-options.js';
 import { SpanKind } from '../../../schema/rows/span-rows.js';
