@@ -13,6 +13,9 @@ import { Covers } from './shards/scope.js';
 const TYPING_PAUSE_MS = 250;
 const ESTIMATED = 'estimated from cluster time, which does not count outages';
 
+/** Precedes a time or a duration that is estimated. */
+export const ESTIMATE_MARK = '≈\u00a0';
+
 /**
  * Text from a client. Invisible characters are spelt out, its direction cannot affect the text
  * around it, and it wraps after slashes.
@@ -49,13 +52,21 @@ export function Card(shown: {
   </section>`;
 }
 
-/** `isEstimated`: it was derived from cluster time, which stands still during an outage. */
-export function Time(shown: { unixMs: number; hasDate?: boolean; isEstimated?: boolean }) {
-  const { unixMs, hasDate, isEstimated } = shown;
+/**
+ * `isEstimated`: it was derived from cluster time, which stands still during an outage. `text`
+ * replaces the usual format.
+ */
+export function Time(shown: {
+  unixMs: number;
+  hasDate?: boolean;
+  isEstimated?: boolean;
+  text?: string;
+}) {
+  const { unixMs, hasDate, isEstimated, text } = shown;
   const date = new Date(unixMs);
   const title = isEstimated ? `${date} (${ESTIMATED})` : date.toString();
   return html`<time datetime=${date.toISOString()} title=${title}>
-    ${isEstimated && '≈\u00a0'}${hasDate ? formatDateTime(unixMs) : formatTime(unixMs)}
+    ${isEstimated && ESTIMATE_MARK}${text ?? (hasDate ? formatDateTime : formatTime)(unixMs)}
   </time>`;
 }
 

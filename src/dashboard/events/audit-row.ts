@@ -2,17 +2,19 @@
 
 import type { AuditJson } from '../../views/json-types.js';
 import { printable, shellWord } from '../../views/shell-quote.js';
+import { linkTo } from '../address.js';
 import { formatDateTime } from '../format.js';
 import { html } from '../markup.js';
 import { ANONYMOUS_PRINCIPAL } from '../node.js';
 import { Time, UserText } from '../parts.js';
 import type { ClientNames } from '../sessions/client-names.js';
-import { EventBadge, EventSubject, labelOf, subjectOf } from './event-text.js';
+import { EventBadge, EventSubject, labelOf, SPAN_EVENTS, subjectOf } from './event-text.js';
 
 /** The events whose principal is that of a lease, a wait or a session, and not who asked. */
 const TYPES_WITH_HOLDER: ReadonlySet<string> = new Set([
-  ...['granted', 'ended', 'share_ended', 'downgraded', 'delay_ended'],
-  ...['queued', 'left', 'yield_requested', 'expelled'],
+  ...SPAN_EVENTS,
+  'yield_requested',
+  'expelled',
 ]);
 
 /** Whose lease, wait or session it is. A principal that was deleted has only its number. */
@@ -52,12 +54,21 @@ export function isMatch(event: AuditJson, text: string, clients: ClientNames): b
   return columns.some((each) => printable(each).toLowerCase().includes(wanted));
 }
 
+/** The time of an event. That of a lease or a wait links to the lock's history in that second. */
+function EventTime({ event, offsetMs }: { event: AuditJson; offsetMs: number }) {
+  const { type, name, wall_time_ms: recordedMs } = event;
+  const unixMs = recordedMs ?? event.cluster_time + offsetMs;
+  const time = html`<${Time} hasDate unixMs=${unixMs} isEstimated=${recordedMs === undefined} />`;
+  if (!TYPES_WITH_HOLDER.has(type) || name === '') return time;
+  const at = new Date(unixMs).toISOString().replace(/\.\d+/, '');
+  return html`<a href=${linkTo('locks', { lock: name, at })}>${time}</a>`;
+}
+
 export function AuditRow(shown: { event: AuditJson; offsetMs: number; clients: ClientNames }) {
   const { event, offsetMs, clients } = shown;
-  const unixMs = event.wall_time_ms ?? event.cluster_time + offsetMs;
   const name = (text: string): unknown => (text ? html`<${UserText} text=${text} />` : null);
   return html`<tr>
-    <td><${Time} hasDate unixMs=${unixMs} isEstimated=${event.wall_time_ms === undefined} /></td>
+    <td><${EventTime} event=${event} offsetMs=${offsetMs} /></td>
     <td><${EventBadge} event=${event} /></td>
     <td class="lead"><${EventSubject} event=${event} /></td>
     <td data-label="revision" class="number">${event.revision}</td>

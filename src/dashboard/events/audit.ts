@@ -25,6 +25,7 @@ const PAGE_READS = new Set([
   'audit',
   'clients',
   'disabled_names',
+  'history',
   'inventory',
   'policies',
   'principals',
@@ -149,7 +150,8 @@ export function Audit(shown: ViewProps) {
     ${current && isSearch && html`<${Unsearched} page=${current} address=${address} />`}
     <p class="quiet footnote">
       ${page && `The retained events begin at revision ${page.oldest}. `}
-      Times are those of the leader’s clock, shown in your time zone.
+      Times are those of the leader’s clock, shown in your time zone. The time of a lease’s or
+      ${' '}a wait’s event links to the lock’s history.
       ${page?.events.some((event) => event.wall_time_ms === undefined) && ESTIMATED}
     </p>
   </section>`;

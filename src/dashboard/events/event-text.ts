@@ -14,6 +14,16 @@ const TONES: Readonly<Record<string, string>> = {
   ...{ forced: 'critical', refused: 'critical', fenced: 'critical', expelled: 'critical' },
 };
 
+/** The types of the events that begin or end a hold, a wait or a delay. */
+export const SPAN_EVENTS: ReadonlySet<string> = new Set([
+  ...['granted', 'ended', 'share_ended', 'downgraded', 'delay_ended'],
+  ...['queued', 'left'],
+]);
+
+export function toneOfCause(cause: string | null): string {
+  return TONES[cause ?? ''] ?? '';
+}
+
 /** A delay that is over has the cause `expired`, which is nothing to warn of. */
 function causeOf({ type, cause }: EventJson): string | null {
   return type === 'delay_ended' && cause === 'expired' ? null : cause;
@@ -35,7 +45,7 @@ export function labelOf(event: EventJson): string {
 }
 
 export function EventBadge({ event }: { event: EventJson }) {
-  const tone = TONES[causeOf(event) ?? ''] ?? TONES[event.type] ?? '';
+  const tone = toneOfCause(causeOf(event)) || (TONES[event.type] ?? '');
   return html`<span class="badge event ${tone}">${labelOf(event)}</span>`;
 }
 

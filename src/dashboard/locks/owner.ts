@@ -32,13 +32,15 @@ export function OwnerName({ owner, clients }: { owner: Owner; clients: ClientNam
     return html`<span class="quiet">${label}</span>`;
   }
   const title = names.map(([label, text]) => `${label} ${printable(text)}`).join('\n');
-  return html`<span class="name" title=${title}>
-    ${names.map(
-      ([label, text]) => html`<span class="fact">
-        <span class="quiet">${label}</span>\u00a0<${UserText} text=${text} />
-      </span>${' '}`,
-    )}
-  </span>`;
+  return html`<span class="name" title=${title}><${NameFacts} names=${names} /></span>`;
+}
+
+export function NameFacts({ names }: { names: readonly Name[] }) {
+  return names.map(
+    ([label, text]) => html`<span class="fact">
+      <span class="quiet">${label}</span>\u00a0<${UserText} text=${text} />
+    </span>${' '}`,
+  );
 }
 
 export function OptionsBadge({ owner }: { owner: Owner }) {

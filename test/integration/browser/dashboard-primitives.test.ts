@@ -122,7 +122,10 @@ t.test('an operator ends one reader, then all, and then a delay', async (t) => {
   await go('locks?lock=catalog');
   t.match(await force(String(second)), `Token ${second} is ended`);
   t.strictSame(await tokensOf(), [first, third]);
-  await page.locator('#history').getByText('share ended (forced, shared)').waitFor();
+  await page
+    .locator('#spans li', { hasText: `token ${second}` })
+    .getByText('forced')
+    .waitFor();
   await page.locator('#again').click();
   t.match(await force('all'), 'Every lease and delay is ended');
   t.equal((await lockOf('catalog')).holder.owner, 'migration');
