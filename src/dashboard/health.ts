@@ -3,9 +3,8 @@ import { useRef } from 'preact/hooks';
 import { printable } from '../views/shell-quote.js';
 import { formatDuration } from './format.js';
 import { html } from './markup.js';
-import { read, readIsLeaderless } from './node.js';
+import { read } from './node.js';
 import { type Polled, usePolled } from './poll.js';
-import { keyOf, readEach, type Scope } from './shards/scope.js';
 
 export interface Member {
   readonly node_id: number;
@@ -57,16 +56,6 @@ const CLOCK_SHIFT_MS_MIN = 1_000;
 
 export function useHealth(isAllowed: boolean, shard: string): Polled<Health> {
   return usePolled(isAllowed ? 'health' : null, () => read<Health>('v1/cluster/health', { shard }));
-}
-
-/** The number of shards in the scope that have no leader. A plain cluster counts as one. */
-export function useLeaderless(mayReadHealth: boolean, health: Health | null, scope: Scope): number {
-  const polled = usePolled(mayReadHealth ? null : keyOf(scope), () =>
-    readEach(scope, readIsLeaderless),
-  );
-  if (!mayReadHealth) return polled.value?.parts.filter(({ value }) => value).length ?? 0;
-  const healths = scope.isAll ? scope.states.map((state) => state.health) : [health];
-  return healths.filter((each) => each?.leader_id === null).length;
 }
 
 /** Unix time minus cluster time, in ms. Null until a leader has reported its clock. */

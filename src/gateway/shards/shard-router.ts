@@ -287,7 +287,8 @@ export class ShardRouter {
     // As without shards, a request that was refused before it was read names no sequence.
     if (error !== null && !('sequence' in error)) call.sequenced = null;
     if (error !== null) return answerJson(call, node, status, { error }, headers);
-    const isNamed = this.parts.map().isSharded && namesShard(route);
+    const isOfOne = namesShard(route) || (scopeOf(route) === 'all' && request.shard !== null);
+    const isNamed = this.parts.map().isSharded && isOfOne;
     const named = (json: string): string => (isNamed ? withShardName(json, name) : json);
     if (rest === null) {
       // The claims of a binding may have any name.

@@ -7,8 +7,8 @@ import { SPAN_ROW } from '../../../src/schema/rows/span-rows.js';
 import type { Settings } from '../../../src/schema/settings.js';
 import { FIRST_POSITION } from '../../../src/wire/client/history.js';
 import { unpackRow } from '../../../src/wire/client/rows.js';
-import { spansIn } from '../../unit/workers/memory-bases.js';
 import type { LedgerEntry, SeenEvent } from '../ledger.js';
+import { spansIn } from './memory-bases.js';
 import { Verdict } from './verdict.js';
 
 const [GRANTED, ENDED, QUEUED, LEFT, SHARE_ENDED, DOWNGRADED, DELAY_ENDED] = [

@@ -157,17 +157,28 @@ t.test('every kind of event has a text, in a watch and in the audit stream', asy
     cause: 'forced',
     actor: 1,
   };
-  const said = { command: 'force_release', request_id: 'r', sequence: null };
+  const said = { principal: 2, command: 'force_release', request_id: 'r', sequence: null };
   t.equal(
     auditLine({ ...row, ...said, asked_by: 'ops@bastion', reason: 'it hangs' }),
-    '7  at 1.500 s  jobs/a  token 5 ended: forced, by force_release r of principal 1 ' +
+    '7  at 1.500 s  jobs/a  token 5 ended: forced, for principal 2, by force_release r ' +
+      'of principal 1 ' +
       '(ops@bastion: it hangs)',
   );
   const report = { command: 'report_refusal', request_id: null, sequence: null, refusals: 3 };
   t.match(auditLine({ ...row, ...report, asked_by: 'redis', reason: null }), /\(redis, 3 times\)$/);
-  const byTime = { ...row, cause: 'expired', command: null, asked_by: null, reason: null };
-  t.equal(auditLine(byTime), '7  at 1.500 s  jobs/a  token 5 ended: expired, by time');
-  const late = '7  at 1.500 s, 1m5s ago  jobs/a  token 5 ended: expired, by time';
+  const byTime = {
+    ...row,
+    principal: 2,
+    cause: 'expired',
+    command: null,
+    asked_by: null,
+    reason: null,
+  };
+  t.equal(
+    auditLine(byTime),
+    '7  at 1.500 s  jobs/a  token 5 ended: expired, for principal 2, by time',
+  );
+  const late = '7  at 1.500 s, 1m5s ago  jobs/a  token 5 ended: expired, for principal 2, by time';
   t.equal(auditLine(byTime, 66_500), late, 'how long ago, where the present is known');
   const restored = { ...byTime, type: 'restored', name: '', reason: 'ticket 812' };
   const words = '7  at 1.500 s  -  the cluster was restored: every lease is gone (ticket 812)';

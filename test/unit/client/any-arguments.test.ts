@@ -51,6 +51,18 @@ const CALLS: Record<string, Record<string, unknown[]>> = {
     openSession: [{ ttlMs: 5_000, metadata: 'm', ...CALL }],
     lookup: [{ session: ID, sequence: 1 }, CALL],
     explain: [{ name: 'a', request: 'r', lease: undefined, session: undefined, ...CALL }],
+    history: [
+      {
+        name: 'a',
+        prefix: undefined,
+        at: undefined,
+        since: 0,
+        until: 'now',
+        limit: 1,
+        after: null,
+        ...CALL,
+      },
+    ],
     audit: [
       { prefix: 'a', from: 1, checkpoint: undefined, follows: false, signal: null, ...PAGES },
     ],

@@ -25,7 +25,8 @@ t.test('an answer about one shard names it', async (t) => {
   const { a, ask } = await loneGateways(t);
   const reads = ROUTES.filter(({ kind, path }) => kind === 'read' && !path.includes('{'));
   for (const { path } of reads) {
-    t.equal((await ask(a, `GET ${path}?shard=b`)).shard, 'b', path);
+    const subject = path === '/v1/history' ? '&name=a' : '';
+    t.equal((await ask(a, `GET ${path}?shard=b${subject}`)).shard, 'b', path);
   }
   t.equal((await ask(a, 'GET /v1/admin/sessions')).shard, 'a');
 });

@@ -129,15 +129,22 @@ const GAP = object(
   ['shard'],
 );
 
-export const HISTORY = object({
-  since_ms: UNIX_MS,
-  until_ms: { ...nullable(COUNT), description: 'ms since 1970; null for the present' },
-  spans: listOf(ref('Span')),
-  gaps: { ...listOf(GAP), description: 'the times for which holds and waits may be missing' },
-  created_ms: { ...nullable(COUNT), description: 'when the cluster was created, if in the range' },
-  next_cursor: { ...nullable(TEXT), description: 'null on the last page; others may be empty' },
-  covers_all_shards: {
-    ...FLAG,
-    description: 'false if a shard that was not asked may have had one of the locks',
+export const HISTORY = object(
+  {
+    since_ms: UNIX_MS,
+    until_ms: { ...nullable(COUNT), description: 'ms since 1970; null for the present' },
+    spans: listOf(ref('Span')),
+    gaps: { ...listOf(GAP), description: 'the times for which holds and waits may be missing' },
+    created_ms: {
+      ...nullable(COUNT),
+      description: 'when the cluster was created, if in the range',
+    },
+    next_cursor: { ...nullable(TEXT), description: 'null on the last page; others may be empty' },
+    covers_all_shards: {
+      ...FLAG,
+      description: 'false if a shard that was not asked may have had one of the locks',
+    },
+    shard: { ...TEXT, description: 'the one that ?shard= has named' },
   },
-});
+  ['shard'],
+);

@@ -6,7 +6,7 @@ import { Replayer } from '../../../../src/replica/snapshot/replay.js';
 import { defaultSettings } from '../../../../src/schema/settings.js';
 import type { AuditRow } from '../../../../src/wire/client/audit.js';
 import { AuditRows } from '../../../../src/wire/client/audit-rows.js';
-import { spansIn } from '../../workers/memory-bases.js';
+import { spansIn } from '../../../sim/checkers/memory-bases.js';
 import type { LoneLeader } from './lone-leader.js';
 
 export class ReplayedHistory implements HistoryPort {
