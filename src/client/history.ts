@@ -18,7 +18,7 @@ import {
 } from '../views/history/page.js';
 import { readFromShards } from '../views/history/shard-pages.js';
 import { BadTime, type GivenTimes, readRange } from '../views/history/time-range.js';
-import { checkInteger, checkOptions } from './arguments.js';
+import { checkInteger, checkOptions, shown } from './arguments.js';
 import { checkDeadline } from './call-options.js';
 import { badRequest, ErrorCode, HoldfastError, isHoldfastError } from './errors.js';
 import { checkName, checkPrefix } from './options.js';
@@ -90,13 +90,17 @@ export function checkSubject({ name, prefix }: HistoryQuestion): Subject {
 
 function cursorOf(question: HistoryQuestion): Cursor {
   const { after = null } = question;
-  const cursor = after === null ? null : readCursor(String(after));
+  const cursor = typeof after === 'string' ? readCursor(after) : null;
   if (cursor !== null) return cursor;
   if (after !== null) throw badRequest('cursor', 'after is not the nextCursor of a history');
   const times: GivenTimes = {};
   for (const field of ['at', 'since', 'until'] as const) {
     const time = question[field];
-    times[field] = time instanceof Date ? time.getTime() : time;
+    const value = time instanceof Date ? time.getTime() : time;
+    if (value !== undefined && typeof value !== 'number' && typeof value !== 'string') {
+      throw badRequest(field, `${field} is ${shown(time)}, wanted a Date, a number or a text`);
+    }
+    times[field] = value;
   }
   try {
     return firstCursor(readRange(times, { nowMs: Date.now(), isUtc: false }));

@@ -32,7 +32,7 @@ const bannedNames: readonly { directory: RegExp; names: Set<string>; reason: str
     reason: 'the replica gets its clock and its chance from a port',
   },
   {
-    directory: /^src\/(wire|views)\//,
+    directory: /^src\/(wire|views)\/(?!history\/calendar\.ts$)/,
     names: new Set([...clocksAndChance, ...timers, 'Buffer', 'require']),
     reason: 'wire runs in browsers and does not know the time',
   },

@@ -70,7 +70,7 @@ class Printer {
     range: TimeRange,
   ) {
     const what = 'name' in subject ? subject.name : prefixText(subject.prefix);
-    this.heading = [`${what}, ${rangeText(range)}`];
+    this.heading = [`${what}, ${rangeText(range, Date.now())}`];
   }
 
   print(page: PageJson): void {

@@ -21,7 +21,8 @@ function reachText(history: History): string {
   const [where, others] = last?.shard
     ? [` in the shard ${last.shard}`, ', as may other shards']
     : [];
-  return `${count} are shown, up to ${until}${where ?? ''}. Those that end later follow${others ?? ''}.`;
+  const rest = `Those that end later follow${others ?? ''}.`;
+  return `${count} are shown, up to ${until}${where ?? ''}. ${rest}`;
 }
 
 function Spans({ history, query }: { history: History; query: HistoryQuery }) {
@@ -30,7 +31,8 @@ function Spans({ history, query }: { history: History; query: HistoryQuery }) {
   const isCurrent = isLive && !query.problem && gaps.every((gap) => gap.reason === 'not_retained');
   const nowMs = isCurrent ? Date.now() : readAtMs;
   const none = gaps.length > 0 ? 'No hold or wait is known' : 'Nobody held or waited';
-  return html`${createdMs && html`<p class="quiet">The cluster was created at ${localTime(createdMs)}.</p>`}
+  const created = createdMs && `The cluster was created at ${localTime(createdMs)}.`;
+  return html`${created && html`<p class="quiet">${created}</p>`}
     ${spans.length + gaps.length > 0 && html`<${Timeline} history=${history} nowMs=${nowMs} />`}
     ${gaps.map((gap) => html`<p class="notice warning gap">${printable(gapLine(gap))}</p>`)}
     ${
@@ -53,7 +55,7 @@ export function LockHistory(shown: { query: HistoryQuery; address: Address; audi
   return html`<section id="history" aria-label="History" aria-busy=${isWaiting || query.isLoading}>
     <h3>History <a href=${auditLink}>Events in Audit</a></h3>
     <${RangeForm} address=${address} query=${query} />
-    ${isRange && html`<p class="quiet" id="history-range">${rangeText(range)}</p>`}
+    ${isRange && html`<p class="quiet" id="history-range">${rangeText(range, Date.now())}</p>`}
     <${Problem} polled=${query} />
     ${isWaiting && html`<p class="quiet">Loading…</p>`}
     ${history && html`<${Spans} history=${history} query=${query} />`}

@@ -34,7 +34,7 @@ export function summaryOf(span: SpanJson): string {
   const start = (span.is_estimated ? ESTIMATE_MARK : '') + localTime(span.start_ms);
   const end = endText(span);
   return [
-    `${SPAN_VERBS[span.kind]} from ${start}${end === null ? '' : ` to ${end}`}: ${outcomeText(span)}`,
+    `${SPAN_VERBS[span.kind]} from ${start}${end ? ` to ${end}` : ''}: ${outcomeText(span)}`,
     ...namesOf(span).map(([label, text]) => `${label} ${printable(text)}`),
   ].join('\n');
 }

@@ -181,7 +181,7 @@ function Details({ name, lock, explained, history, ...shown }: ViewProps & Answe
     spans.some((span) => span.is_estimated);
   const auditLink = linkTo('audit', { q: name, shard });
   return html`${lock && html`<${Present} ...${{ lock, clients, ages, explained }} />`}
-    ${mayAudit && html`<${LockHistory} query=${history} address=${address} auditLink=${auditLink} />`}
+    ${mayAudit && html`<${LockHistory} query=${history} ...${{ address, auditLink }} />`}
     <${LockEvents} title=${mayAudit ? 'Other events' : 'Recent events'} events=${events}
       offsetMs=${offsetMs} />
     ${hasEstimates && html`<p class="quiet" id="estimated">${ESTIMATED}</p>`}
@@ -231,6 +231,10 @@ export function LockPanel({ name, ...shown }: ViewProps & { name: string }) {
     </div>
     ${!mayRead && html`<${Needs} what="Showing this lock" verb="read" />`}
     <${Problem} polled=${polled} />
-    ${mayRead && !polled.isLoading && html`<${Details} ...${{ name, lock, explained, history, ...shown }} />`}
+    ${
+      mayRead &&
+      !polled.isLoading &&
+      html`<${Details} ...${{ name, lock, explained, history, ...shown }} />`
+    }
   </aside>`;
 }

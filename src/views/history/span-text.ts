@@ -1,5 +1,6 @@
 /** The words for spans, gaps and ranges of a history, in the time zone of this process. */
 import type { SpanJson } from '../json-types.js';
+import { isoText, localOffsetAt } from './calendar.js';
 import type { GapJson } from './page.js';
 import type { TimeRange } from './time-range.js';
 
@@ -9,8 +10,9 @@ const DATE_LENGTH = 'YYYY-MM-DD '.length;
 
 /** `2027-01-08 03:12:00.000`. */
 export function localTime(unixMs: number): string {
-  const shown = new Date(unixMs - new Date(unixMs).getTimezoneOffset() * 60_000);
-  return shown.toISOString().slice(0, -1).replace('T', ' ');
+  return isoText(unixMs + localOffsetAt(unixMs))
+    .slice(0, -1)
+    .replace('T', ' ');
 }
 
 /** `Europe/Berlin (UTC+01:00)`, with the offset that it has at that time. */
@@ -24,8 +26,8 @@ export function zoneText(unixMs: number): string {
     : `${timeZone} (${utc})`;
 }
 
-export function rangeText({ sinceMs, untilMs }: TimeRange): string {
-  const zones = new Set([sinceMs, untilMs ?? Date.now()].map(zoneText));
+export function rangeText({ sinceMs, untilMs }: TimeRange, nowMs: number): string {
+  const zones = new Set([sinceMs, untilMs ?? nowMs].map(zoneText));
   const end = untilMs === null ? 'now' : localTime(untilMs);
   const range = sinceMs === untilMs ? `at ${end}` : `from ${localTime(sinceMs)} to ${end}`;
   return `${range}, time zone ${[...zones].join(', then ')}`;

@@ -3,6 +3,7 @@
  * it leaves open: `03:12` for that minute, and a date for that day.
  */
 import { millisecondsOf } from '../durations.js';
+import { localOffsetAt, midnightOf } from './calendar.js';
 
 /** In ms since 1970, both included. A null end is the present. */
 export interface TimeRange {
@@ -36,6 +37,8 @@ const [MINUTE_MS, HOUR_MS, DAY_MS] = [60_000, 3_600_000, 86_400_000];
 const DEFAULT_MS = HOUR_MS;
 /** The clock of the caller may be behind that of the cluster by this much. */
 const SKEW_MS = MINUTE_MS;
+/** The greatest time that a Date can have, less a day for the zone. */
+const TIME_MS_MAX = 8_640_000_000_000_000 - DAY_MS;
 const FORMS = 'give a time such as 03:12, 2h (ago), yesterday, 2027-01-08 or 2027-01-08T03:12:00Z';
 
 /** Without separators, month and day need two digits each. */
@@ -56,10 +59,6 @@ function offsetOf(
 ): number | null {
   if (zone === undefined) return isUtc ? 0 : null;
   return (sign === '-' ? -1 : 1) * (Number(hours) * HOUR_MS + Number(minutes) * MINUTE_MS);
-}
-
-function localOffsetAt(unixMs: number): number {
-  return -new Date(unixMs).getTimezoneOffset() * MINUTE_MS;
 }
 
 /** When a clock shows `shownMs`: twice if it is put back then, and never if it is put forward. */
@@ -85,9 +84,8 @@ function daysOf({ year, month, day, word }: Parts, shownMs: number): number[] {
   const today = Math.floor(shownMs / DAY_MS) * DAY_MS;
   if (word !== undefined) return [word === 'today' ? today : today - DAY_MS];
   if (year === undefined) return [today - DAY_MS, today, today + DAY_MS];
-  const midnight = new Date(Date.UTC(Number(year), Number(month) - 1, Number(day)));
-  const isReal = midnight.getUTCMonth() + 1 === Number(month) && midnight.getTime() >= 0;
-  return isReal ? [midnight.getTime()] : [];
+  const midnight = midnightOf(Number(year), Number(month), Number(day));
+  return midnight === null ? [] : [midnight];
 }
 
 /** The periods that a date or a time of day may mean. `nearMs` is within a day of them. */
@@ -115,7 +113,8 @@ function periodOf(field: keyof GivenTimes, given: GivenTimes, basis: TimeBasis, 
   const { nowMs } = basis;
   const text = String(value).trim().toLowerCase().replace(/\s+/g, ' ');
   const point = (ms: number): Period => [Math.max(0, ms), Math.max(0, ms)];
-  if (typeof value === 'number' && Number.isSafeInteger(value) && value >= 0) return point(value);
+  if (typeof value === 'number' && Number.isInteger(value) && value >= 0 && value <= TIME_MS_MAX)
+    return point(value);
   if (text === 'now') return point(nowMs);
   if (/^@?\d{13}$/.test(text)) return point(Number(text.replace('@', '')));
   if (/^@?\d{10}$/.test(text)) {

@@ -5,6 +5,7 @@ import t from 'tap';
 import { connect } from '../../../src/client/index.js';
 import { METRIC_TENANTS_MAX } from '../../../src/server/limits.js';
 import { codeSpans, readPage } from '../../docs/markdown.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { runCli } from '../harness/cli.js';
 import { runInProcess } from '../harness/cli-in-process.js';
 import { Cluster } from '../harness/cluster.js';
@@ -83,11 +84,11 @@ t.test('a tenant sees its own past, without processes and metadata', async (t) =
   await t.rejects(billing.history({ prefix: 'bank/' }), { code: 'FORBIDDEN' });
   const url = `${cluster.httpUrl(1)}/v1/history?prefix=`;
   const { json, text } = await operator.http.get(url, { headers: bearer(tokens.teller) });
-  t.match(json.spans, [
+  matchExactly(t, json.spans, [
     { name: 'bank/vault', principal_name: 'teller', end_ms: null, cause: null },
   ]);
   t.notMatch(text, /shop|billing|reports|-host/);
-  t.match(await holdfast('billing', 'usage'), { status: 77, out: /^$/ });
+  matchExactly(t, await holdfast('billing', 'usage'), { status: 77, out: '' });
 });
 
 t.test('with inventory, the command names each process, and prints metadata as text', async (t) => {

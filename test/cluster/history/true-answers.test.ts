@@ -7,6 +7,7 @@ import { connect } from '../../../src/client/index.js';
 import { Prng } from '../../../src/collections/prng.js';
 import type { PageJson } from '../../../src/views/history/page.js';
 import type { SpanJson } from '../../../src/views/json-types.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { sized } from '../../repo/size.js';
 import { runInProcess } from '../harness/cli-in-process.js';
 import { compact, NO_LOG_TAIL } from '../harness/compact.js';
@@ -256,7 +257,12 @@ for (let seed = 1; seed <= sized(1, 5); seed += 1) {
         'us/for',
         ...PATIENT,
       );
-      t.match([out, err], [/granted/, /^$/], 'the audit stream begins with the oldest member’s');
+      matchExactly(
+        t,
+        [out, err],
+        [/granted/, ''],
+        'the audit stream begins with the oldest member’s',
+      );
     }
 
     await main.kill(2);

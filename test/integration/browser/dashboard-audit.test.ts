@@ -3,6 +3,7 @@ import t from 'tap';
 import { connect } from '../../../src/client/index.js';
 import { Cluster } from '../../cluster/harness/cluster.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { launchBrowser, open, SIZES, textOf } from './browser.js';
 import { enableAuth, logIn, WHY } from './logins.js';
 
@@ -59,7 +60,7 @@ t.test('a row names whose lease or wait it is, apart from who caused it', async 
     'granted',
   ]);
   t.strictSame(await cells('[data-label=of]'), ['bob', 'bob', 'ann', 'bob', 'ann']);
-  t.match(await cells('[data-label=by]'), [/root/, /ann/, /ann/, /bob/, /ann/]);
+  matchExactly(t, await cells('[data-label=by]'), [/root/, /ann/, /ann/, /bob/, /ann/]);
 });
 
 t.test('the columns fit a window that is just too wide for stacked rows', async (t) => {

@@ -1,4 +1,4 @@
-/** The history in a lock's panel: whom it names, its range, its gaps, and its times after an outage. */
+/** The history in a lock's panel: its names, range and gaps, and its times after an outage. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';

@@ -17,6 +17,7 @@ import {
   publishDraft,
   removeBefore,
 } from '../../../src/workers/jobs.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { damageEntry, flipAt, openFixture, segmentsOf, treeOf } from './scrub/scrub-fixture.js';
 import { CLUSTER_ID } from './snapshots/snapshot-maker.js';
 
@@ -102,7 +103,7 @@ t.test('a segment that is missing is damage until a repair records the gap', asy
   const { kept, history, faults } = await start(t);
   const [oldest, second = 0, ...later] = segmentsOf(kept);
   fs.rmSync(segmentDirectory(kept, second), { recursive: true });
-  t.match(faults(), [{ kind: 'history', index: second }]);
+  matchExactly(t, faults(), [{ kind: 'history', index: second }]);
   await history.repair(faults(), REQUEST);
   t.strictSame(faults(), []);
   t.strictSame(segmentsOf(kept), [oldest, ...later]);
