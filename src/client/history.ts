@@ -16,7 +16,7 @@ import {
   type PageJson,
   readCursor,
 } from '../views/history/page.js';
-import { readFromShards } from '../views/history/shard-pages.js';
+import { readFromShards, withShardId } from '../views/history/shard-pages.js';
 import { BadTime, type GivenTimes, readRange } from '../views/history/time-range.js';
 import { checkInteger, checkOptions, shown } from './arguments.js';
 import { checkDeadline } from './call-options.js';
@@ -79,6 +79,7 @@ const OPTIONS: readonly (keyof HistoryQuestion)[] = [
 ];
 const RETRY_MS = 50;
 const TOO_LATE = 'history: no answer within the deadline; give a shorter range, or a lower limit';
+const NO_MAP = 'the list of the shards cannot be read, so one may not have been asked';
 const TOO_OLD = 'no member that answers knows this query: upgrade the cluster';
 
 /** Throws BAD_REQUEST. */
@@ -118,6 +119,8 @@ export class HistoryPages {
   constructor(
     private readonly router: Router,
     private readonly subject: Subject,
+    /** How long a request is repeated that exceeds the caller's `rate`. */
+    private readonly limitedMs = REQUEST_DEADLINE_MAX_MS,
   ) {}
 
   /** With `isLate`, a page may be returned before it is full. */
@@ -136,12 +139,12 @@ export class HistoryPages {
       const page = await ask(router.home, cursor, limit);
       // Shards may have been added since this client has last heard of the map.
       const isComplete = page.covers_all_shards && page.next_cursor === null;
-      if (router.isPinned || !isFirst || isComplete || !router.home.leader.addresses.isShard)
-        return page;
+      if (router.isPinned) {
+        return { ...page, spans: page.spans.map((span) => withShardId(span, router.home.number)) };
+      }
+      if (!isFirst || isComplete || !router.home.leader.addresses.isShard) return page;
     }
-    // A shard that is down must not hide the others, so a map that cannot be read is no failure.
-    const briefly = router.timeLeft(Math.min(left.ms, MEMBER_PATIENCE_MS));
-    if (isFirst) await mapCache.load(router.home, briefly, true).catch(() => undefined);
+    const doubt = isFirst && !(await this.#loadMap(left)) ? NO_MAP : '';
     const owner = router.ownerOf('name' in subject ? subject.name : subject.prefix);
     const numbers = [...new Set([owner, ...router.live].map(({ number }) => number))];
     const read = (number: number, from: Cursor, most: number): Promise<PageJson | string> => {
@@ -153,12 +156,21 @@ export class HistoryPages {
       });
     };
     const nameOf = (number: number): string => shardName(mapCache.layout, number);
-    const shards = { nameOf, read, nowMs: Date.now, isLate };
+    const shards = { nameOf, read, nowMs: Date.now, isLate, doubt };
     return readFromShards(shards, isFirst ? { ...cursor, shards: numbers } : cursor, limit);
   }
 
   close(): void {
     for (const [{ audits }, { calls }] of this.#calls) audits.closeMembers(calls);
+  }
+
+  /** A shard that is down must not hide the others, so a map that cannot be read is no failure. */
+  async #loadMap(left: TimeLeft): Promise<boolean> {
+    const { router } = this;
+    const briefly = router.timeLeft(Math.min(left.ms, MEMBER_PATIENCE_MS));
+    return router
+      .any((shard) => router.mapCache.load(shard, briefly, true))
+      .then(Boolean, () => false);
   }
 
   async #readShard(
@@ -176,18 +188,20 @@ export class HistoryPages {
     const members: Members = {
       ids: known.ids,
       ask: async (nodeId, operation) => {
-        for (;;) {
+        for (const patience = this.router.timeLeft(Math.min(left.ms, this.limitedMs)); ; ) {
           if (isOver()) throw new HoldfastError(ErrorCode.DeadlinePassed, { message: TOO_LATE });
           try {
             const deadlineMs = Math.min(left.ms, MEMBER_PATIENCE_MS);
             return (await known.calls.ask(nodeId, operation, deadlineMs)).fields[0];
           } catch (error) {
-            if (!isHoldfastError(error, 'LIMIT') || error.details.field !== 'rate') throw error;
-            await mapCache.pause(Math.min(left.ms, Math.max(error.retryAfterMs, RETRY_MS)));
+            const pauseMs = isOverRate(error) ? Math.max(error.retryAfterMs, RETRY_MS) : Infinity;
+            if (pauseMs + RETRY_MS >= patience.ms) throw error;
+            await mapCache.pause(pauseMs);
           }
         }
       },
-      failureOf: (error) => (isHoldfastError(error) && !isOver() ? failureOf(error) : null),
+      failureOf: (error) =>
+        isHoldfastError(error) && !isOver() && !isOverRate(error) ? failureOf(error) : null,
       nowMs: Date.now,
       isLate,
     };
@@ -201,6 +215,10 @@ export class HistoryPages {
   }
 }
 
+function isOverRate(error: unknown): error is HoldfastError {
+  return isHoldfastError(error, 'LIMIT') && error.details.field === 'rate';
+}
+
 /** A member that is silent until the deadline of one request has failed like one that is down. */
 function failureOf({ number, message, details }: HoldfastError) {
   const code = number === ErrorCode.DeadlinePassed ? ErrorCode.NoQuorum : number;
@@ -210,7 +228,7 @@ function failureOf({ number, message, details }: HoldfastError) {
 export async function history(given: HistoryQuestion, router: Router): Promise<History> {
   const question = checkOptions('history', given, OPTIONS);
   const { limit = HISTORY_PAGE_SPANS_MAX, deadlineMs = REQUEST_DEADLINE_MAX_MS } = question;
-  checkInteger('limit', limit, 1, HISTORY_PAGE_SPANS_MAX);
+  checkInteger('limit', limit, 1, HISTORY_PAGE_SPANS_MAX, 'limit');
   const pages = new HistoryPages(router, checkSubject(question));
   const left = router.timeLeft(checkDeadline(deadlineMs));
   const page = await pages.read(cursorOf(question), limit, left).finally(() => pages.close());

@@ -468,7 +468,7 @@ export const QUERY_COMMANDS = {
     verb: 'audit',
     meaning:
       'Returns a part of the holds and waits that overlap a range of time, from this node’s ' +
-      'history. The last four fields before `limit` are those of the previous part’s `next`.',
+      'history. The six fields before `limit` are those of the previous part’s `next`.',
     oneOf: ['name', 'prefix'],
     fields: [
       ...NAME_OR_PREFIX,
@@ -478,6 +478,8 @@ export const QUERY_COMMANDS = {
       optional('is_open', 'bool', 'true: the spans that are open before that entry'),
       optional('skip', 'uint', 'the spans at that place that were returned already'),
       optional('after_revision', 'uint', 'leave out spans that began up to this revision'),
+      optional('scope', 'uint', 'a checksum of the names that the caller could see'),
+      optional('job', 'uint', 'the replay that the node has kept at that place'),
       optional('limit', 'uint', `spans, 1 to ${HISTORY_SPANS_MAX}, the default`, {
         min: 1,
         max: HISTORY_SPANS_MAX,

@@ -8,9 +8,10 @@ import type { OptionalKeys } from '../storage/encryption/cipher.js';
 import {
   type HistoryBase,
   historyBases,
+  historySegments,
   snapshotPaths,
 } from '../storage/history/history-directory.js';
-import { RecordedGap, SealedWalk } from '../storage/history/sealed-walk.js';
+import { RecordedGap, SealedWalk, type SegmentList } from '../storage/history/sealed-walk.js';
 import { restoreSlices } from '../storage/snapshots/restore.js';
 import { readManifest } from '../storage/snapshots/snapshot-files.js';
 
@@ -26,6 +27,12 @@ export interface HistorySource {
 /** Long work that yields now and then, so that its caller can interrupt it. */
 export type Sliced<Result> = Generator<unknown, Result>;
 
+/** The cluster time of the first entry after a base, and the time of day minus that, if known. */
+export interface BaseStart {
+  readonly stampMs: number;
+  readonly offsetMs: number | null;
+}
+
 /** System errors that do not indicate disk damage. */
 const SHORTAGES: readonly unknown[] = ['EMFILE', 'ENFILE', 'ENOMEM', 'EAGAIN'];
 
@@ -34,6 +41,8 @@ export function isShortage(error: unknown): boolean {
 }
 
 export class HistoryBases {
+  /** By the index of the base. Each query needs them all, and they never change. */
+  readonly starts = new Map<number, BaseStart>();
   /** The indexes of the snapshots that could not be loaded. */
   private readonly damaged = new Set<number>();
   private fault = '';
@@ -42,12 +51,21 @@ export class HistoryBases {
 
   /** Oldest first. */
   list(): HistoryBase[] {
-    return historyBases(this.source.dataDirectory).filter(({ index }) => !this.damaged.has(index));
+    const bases = historyBases(this.source.dataDirectory);
+    for (const index of this.starts.keys()) {
+      if (index < (bases[0]?.index ?? 0)) this.starts.delete(index);
+    }
+    return bases.filter(({ index }) => !this.damaged.has(index));
+  }
+
+  segments(): SegmentList {
+    return [...historySegments(this.source.dataDirectory)];
   }
 
   /** The entries after `base`. The caller must close the result. */
-  walkFrom({ index, lastIndex }: HistoryBase): SealedWalk {
-    return new SealedWalk(this.source.dataDirectory, index, this.source.keys, lastIndex);
+  walkFrom({ index, lastIndex }: HistoryBase, segments?: SegmentList): SealedWalk {
+    const { dataDirectory, keys } = this.source;
+    return new SealedWalk(dataDirectory, index, keys, lastIndex, segments);
   }
 
   /** Null if the snapshot is damaged or gone. It is then no longer listed. */

@@ -18,8 +18,8 @@ export interface HistoryQuery {
 export class HistoryQueries {
   readonly waiting: HistoryQuery[] = [];
   running: HistoryQuery | null = null;
-  /** The connection whose query is half done, and until when the others wait for it. */
-  reservedFor: Connection | null = null;
+  /** The job of the query that is half done, and until when the others wait for it. */
+  reservedFor = 0;
   reservedUntilUs = 0;
   readonly shares = new ReadShares(HISTORY_QUERIES_MAX, () => this.waiting);
 

@@ -6,6 +6,7 @@
  * only with `inventory`. Both are checked when the answer is sent.
  */
 import { assert } from '../../collections/assert.js';
+import { hashBytes } from '../../collections/hash-index.js';
 import { HISTORY_SPANS_MAX } from '../../limits.js';
 import { CommandKind } from '../../schema/commands.js';
 import { ErrorCode, OutcomeCode } from '../../schema/errors.js';
@@ -13,6 +14,7 @@ import { SPAN_ROW } from '../../schema/rows/span-rows.js';
 import { emptyPart, type HistoryPart } from '../../wire/client/history.js';
 import { encodeFields } from '../../wire/client/reply.js';
 import { positionOf } from '../../wire/client/rows.js';
+import { stampOf, wallTimeOf } from '../../wire/disk/entry.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { rightsOf } from '../access/authorize.js';
 import { followAccess, reviewConnection } from '../access/review.js';
@@ -32,6 +34,14 @@ const UTF8 = new TextEncoder();
 const NAME_AT = positionOf(SPAN_ROW, 'name');
 const INVENTORY_AT = [positionOf(SPAN_ROW, 'client'), positionOf(SPAN_ROW, 'metadata')];
 const TOO_MANY = 'these locks had too many holders and waiters at a time; give a longer prefix';
+const OTHER_SCOPE =
+  'the cursor is from a query about other locks, or the caller’s rights have changed; begin again';
+
+/** Never 0. */
+function scopeOf(names: readonly Uint8Array[], isPrefix: boolean): number {
+  const hash = names.reduce((seed, name) => hashBytes(name, 0, name.length, seed), +isPrefix);
+  return (hash >>> 0) + 1;
+}
 
 /** Queues a query, or refuses it. `isCurrent`: the applied state has every committed entry. */
 export function admitHistory(state: ReadContext, read: PendingRead, isCurrent: boolean): void {
@@ -41,14 +51,20 @@ export function admitHistory(state: ReadContext, read: PendingRead, isCurrent: b
     replyRefusal(state, connection, correlation, ErrorCode.Overloaded, null, RETRY_MS);
     return;
   }
+  const { name, isPrefix } = query;
+  const names = isPrefix ? rightsOf(state, connection).within('audit', name) : [name];
+  const scope = scopeOf(names, isPrefix);
+  if (query.scope > 0 && query.scope !== scope) {
+    replyRefusal(state, connection, correlation, OutcomeCode.BadRequest, OTHER_SCOPE, -1, 'cursor');
+    return;
+  }
   const full = histories.shares.tryTake(connection, histories.count, state.nowUs);
   if (full !== null) {
     replyLimit(state, connection, correlation, { field: 'reads', key: full.key });
     return;
   }
-  const { name, isPrefix } = query;
   const spans: SpanQuery = {
-    names: isPrefix ? rightsOf(state, connection).within('audit', name) : [name],
+    names,
     isPrefix,
     sinceMs: query.sinceMs,
     untilMs: query.untilMs < 0 ? Number.MAX_SAFE_INTEGER : query.untilMs,
@@ -57,6 +73,8 @@ export function admitHistory(state: ReadContext, read: PendingRead, isCurrent: b
       is_open: query.isOpen && query.revision > 0,
       skip: Math.max(0, query.skip),
       after: Math.max(0, query.afterRevision),
+      scope,
+      job: Math.max(0, query.job),
     },
     shard: machine.shards.self,
   };
@@ -71,8 +89,8 @@ export function answerHistories(state: ReadContext): void {
   const { histories, nowUs } = state;
   if (histories.waiting.length === 0) return;
   const isReserved = nowUs < histories.reservedUntilUs;
-  const mayStart = ({ connection }: HistoryQuery): boolean =>
-    (!isReserved || connection === histories.reservedFor) &&
+  const mayStart = ({ connection, spans }: HistoryQuery): boolean =>
+    (!isReserved || spans.position.job === histories.reservedFor) &&
     debtOf(state, connection.principal, CommandKind.History) === null;
   for (const query of histories.waiting.splice(0)) {
     if (query.connection.closed) continue;
@@ -92,8 +110,12 @@ function start(state: ReadContext, query: HistoryQuery): void {
   }
   histories.running = query;
   histories.reservedUntilUs = 0;
-  const offsetMs = Math.floor(state.access.port.unixMs()) - timeForAges(state);
   const entryAt = (at: number): Uint8Array | undefined => raft.entryAt(at)?.data;
+  const last = entryAt(index);
+  const offsetMs =
+    last !== undefined && wallTimeOf(last) > 0
+      ? wallTimeOf(last) - stampOf(last)
+      : Math.floor(state.access.port.unixMs()) - timeForAges(state);
   history.findSpans({ query: spans, limit, head: { index, offsetMs, isCurrent }, entryAt });
 }
 
@@ -113,13 +135,13 @@ export function onSpans(state: ReadContext, { part, shards, work, hasTooMany }: 
     return;
   }
   const nowUs = options.clock.nowUs();
-  if (part.state === 'busy') {
+  if (part.state === 'busy' && part.next.job > 0) {
     // Another query would discard the work so far, and then neither might ever finish.
-    histories.reservedFor = connection;
+    histories.reservedFor = part.next.job;
     histories.reservedUntilUs = nowUs + HISTORY_RETURN_US;
   }
   if (part.state === 'busy' && nowUs < query.reportAtUs) {
-    histories.waiting.unshift(query);
+    histories.waiting.unshift({ ...query, spans: { ...query.spans, position: part.next } });
     return;
   }
   const removed = state.machine.shards.shards.filter(

@@ -2,6 +2,7 @@
  * Passes reads of the history to a thread that is started on demand. A read deletes nothing: what
  * it cannot read is logged, and the reader is told where the history goes on.
  */
+import { randomInt } from 'node:crypto';
 import { Worker } from 'node:worker_threads';
 import { messageOf } from '../../collections/error-message.js';
 import type { Logger } from '../../observe/logger.js';
@@ -59,7 +60,7 @@ export class HistoryReads {
   private readonly asked = new Map<number, number>();
   /** The unanswered query. */
   private query: SpanQuery | null = null;
-  /** The query that the thread's job can go on with; '' for none. */
+  /** The query, with the number of the thread's job, that this job can go on with; '' for none. */
   private jobKey = '';
   private sealedIndex = 0;
   private sealedRevision = 0;
@@ -86,13 +87,16 @@ export class HistoryReads {
 
   /** Each seal starts a segment, so a few recent entries go along with the query instead. */
   findSpans(request: SpanRequest): void {
-    const { query, limit } = request;
+    const goesOn = keyOf(request.query) === this.jobKey;
+    // A job ends at the head with which it began, so only the query that began it may go on.
+    const job = goesOn ? request.query.position.job : randomInt(1, 2 ** 40);
+    const query = { ...request.query, position: { ...request.query.position, job } };
     this.query = query;
-    const goesOn = keyOf(query) === this.jobKey;
     const unsealed = goesOn ? [] : entriesAfter(this.sealedIndex, request);
     const head = goesOn ? null : { ...request.head, unsealed: unsealed ?? [] };
     const sealed = unsealed === null ? this.sealUpTo(request.head.index, 0) : undefined;
-    this.postAfter(sealed, () => (this.query === query ? { spans: { query, limit, head } } : null));
+    const spans = { query, limit: request.limit, head };
+    this.postAfter(sealed, () => (this.query === query ? { spans } : null));
   }
 
   /** The files are about to be replaced, or have been: the thread starts afresh. */
@@ -191,7 +195,7 @@ export class HistoryReads {
   }
 
   private failQuery({ position }: SpanQuery, state: HistoryPart['state']): void {
-    const next = state === 'busy' ? position : { ...position, revision: 0 };
+    const next = { ...position, job: 0, revision: state === 'busy' ? position.revision : 0 };
     this.events.onSpans({ part: emptyPart(state, next), shards: [], work: 0 });
   }
 

@@ -20,6 +20,9 @@ interface OpenSegment {
   readonly items: Iterator<PageItem, void>;
 }
 
+/** The first index and the directory of each segment, in ascending order. */
+export type SegmentList = readonly (readonly [number, string])[];
+
 /** The entry is missing for a known reason, which is no damage. */
 export class RecordedGap extends Error {}
 
@@ -28,12 +31,13 @@ export class SealedWalk {
   private segment: OpenSegment | null = null;
   private lastCrc = -1;
 
-  /** `index`: that of the entry before the first one wanted. */
+  /** `index`: that of the entry before the first one wanted. `listed` saves the first listing. */
   constructor(
     private readonly dataDirectory: string,
     public index: number,
     private readonly keys?: OptionalKeys,
     private readonly lastIndex = Number.POSITIVE_INFINITY,
+    private listed?: SegmentList,
   ) {}
 
   /** The data of the next entry, valid until the next call. Throws LogError or RecordedGap. */
@@ -78,7 +82,8 @@ export class SealedWalk {
   private segmentOf(index: number): OpenSegment {
     if (this.segment !== null && index < this.segment.until) return this.segment;
     this.close();
-    this.segment = openSegment(this.dataDirectory, index);
+    this.segment = openSegment(this.dataDirectory, index, this.listed);
+    this.listed = undefined;
     return this.segment;
   }
 }
@@ -88,11 +93,11 @@ function missing(index: number): string {
 }
 
 /** Opens the segment that holds `index`, wherever it is by now. */
-function openSegment(dataDirectory: string, index: number): OpenSegment {
+function openSegment(dataDirectory: string, index: number, listed?: SegmentList): OpenSegment {
   let tried = '';
   let fault = missing(index);
   for (;;) {
-    const segments = [...historySegments(dataDirectory)];
+    const segments = (tried === '' && listed) || [...historySegments(dataDirectory)];
     const at = segments.findLastIndex(([first]) => first <= index);
     const [first, segmentPath] = segments[at] ?? [0, ''];
     // A segment moves at most once, so a second failure at the same path is damage.

@@ -102,18 +102,9 @@ class PageReader {
   /** Null if the member has failed. */
   private async ask(nodeId: number): Promise<HistoryPart | null> {
     const { sinceMs, untilMs, position } = this.cursor;
-    const { revision, is_open: isOpen, skip, after: afterRevision } = position;
+    const { is_open: isOpen, after: afterRevision, ...place } = position;
     const limit = Math.min(HISTORY_SPANS_MAX, this.limit - this.spans.length);
-    const fields = {
-      ...this.subject,
-      sinceMs,
-      untilMs,
-      revision,
-      isOpen,
-      skip,
-      afterRevision,
-      limit,
-    };
+    const fields = { ...this.subject, sinceMs, untilMs, ...place, isOpen, afterRevision, limit };
     try {
       return (await this.members.ask(nodeId, operationOf(Commands.History, fields))) as HistoryPart;
     } catch (error) {
@@ -129,7 +120,7 @@ class PageReader {
 
   private take(nodeId: number, part: HistoryPart): void {
     const { cursor } = this;
-    this.cursor = { ...cursor, nodeId };
+    this.cursor = { ...cursor, nodeId, position: part.next };
     if (part.state === 'busy') return;
     this.spans.push(...part.spans.map((row) => unpackRow(SPAN_ROW, row)));
     this.createdMs ??= part.created_ms || null;
@@ -140,7 +131,7 @@ class PageReader {
     }
     const isSoleOwner = cursor.isSoleOwner && part.is_sole_owner;
     const atMs = cursor.isBeforeGap ? cursor.atMs : Math.max(cursor.atMs, part.next_ms);
-    this.cursor = { ...this.cursor, position: part.next, atMs, isSoleOwner };
+    this.cursor = { ...this.cursor, atMs, isSoleOwner };
     if (part.state !== 'done') return;
     if (cursor.isBeforeGap) this.endOpenSpans();
     else this.isDone = true;
@@ -148,8 +139,8 @@ class PageReader {
 
   /** The spans that began before the gap have been returned. */
   private endOpenSpans(): void {
-    const { revision } = this.cursor.position;
-    const position = { revision, is_open: false, skip: 0, after: revision - 1 };
+    const open = this.cursor.position;
+    const position = { ...open, is_open: false, skip: 0, after: open.revision - 1 };
     this.cursor = { ...this.cursor, position, isBeforeGap: false };
   }
 
@@ -171,7 +162,9 @@ class PageReader {
     const endMs = resumed?.next_ms ?? null;
     // Open spans that nobody has may have begun at any time.
     const startMs = position.is_open ? this.cursor.sinceMs : atMs;
-    this.gaps.push(this.gap(startMs, endMs, ...this.reasonOf(lacking, endMs)));
+    // A node looks before the range if a clock was set back there.
+    const isEarlier = position.revision === 0 && endMs !== null && endMs < startMs;
+    if (!isEarlier) this.gaps.push(this.gap(startMs, endMs, ...this.reasonOf(lacking, endMs)));
     this.cursor = { ...this.cursor, isSoleOwner: false };
     this.isDone = resumed === undefined || resumed.next_ms > (untilMs ?? Number.POSITIVE_INFINITY);
     if (resumed === undefined) return;

@@ -54,20 +54,22 @@ export function firstCursor(
 /** Numbers in base 36, separated by dots. */
 export function cursorText(cursor: Cursor): string {
   const { sinceMs, untilMs, position, atMs, isBeforeGap, nodeId, isSoleOwner, shards } = cursor;
-  const { revision, is_open: isOpen, skip, after } = position;
+  const { revision, is_open: isOpen, skip, after, scope, job } = position;
   const range = [sinceMs, untilMs !== null, untilMs ?? 0, atMs];
-  const rest = [revision, isOpen, skip, after, isBeforeGap, nodeId, isSoleOwner, ...shards];
-  return [...range, ...rest].map((value) => Number(value).toString(36)).join('.');
+  const place = [revision, isOpen, skip, after, scope, job];
+  const rest = [isBeforeGap, nodeId, isSoleOwner, ...shards];
+  return [...range, ...place, ...rest].map((value) => Number(value).toString(36)).join('.');
 }
 
 /** Null if the text is no cursor. */
 export function readCursor(text: string): Cursor | null {
-  if (!/^[\da-z]{1,11}(\.[\da-z]{1,11}){10,74}$/.test(text)) return null;
+  if (!/^[\da-z]{1,11}(\.[\da-z]{1,11}){12,76}$/.test(text)) return null;
   const numbers = text.split('.').map((each) => Number.parseInt(each, 36));
   if (!numbers.every(Number.isSafeInteger)) return null;
   const next = (): number => numbers.shift() as number;
   const [sinceMs, hasEnd, untilMs, atMs] = [next(), next(), next(), next()];
-  const position = { revision: next(), is_open: next() > 0, skip: next(), after: next() };
+  const place = { revision: next(), is_open: next() > 0, skip: next(), after: next() };
+  const position = { ...place, scope: next(), job: next() };
   const rest = { isBeforeGap: next() > 0, nodeId: next(), isSoleOwner: next() > 0 };
   return { sinceMs, untilMs: hasEnd ? untilMs : null, atMs, position, ...rest, shards: numbers };
 }

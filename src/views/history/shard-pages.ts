@@ -20,13 +20,21 @@ export interface Shards {
   nowMs(): number;
   /** True once the page should be returned, even if it is not full. */
   isLate(): boolean;
+  /** Why the cursor may lack a shard, if it may. */
+  readonly doubt?: string;
+}
+
+function unreachable(shards: Shards, cursor: Cursor, message: string): GapJson {
+  const untilMs = Math.min(shards.nowMs(), cursor.untilMs ?? Infinity);
+  const period = { since_ms: Math.min(cursor.atMs, untilMs), until_ms: untilMs };
+  return { ...period, reason: 'unreachable', message };
 }
 
 /** The id of a session outside main ends in the number of its shard. */
-function inShard(span: AnySpan, number: number, shard: string): AnySpan {
+export function withShardId(span: AnySpan, number: number): AnySpan {
   const { session_id: id } = span;
   const suffix = number === 0 ? '' : number.toString(16).padStart(2, '0');
-  return { ...span, session_id: typeof id === 'string' ? id + suffix : null, shard };
+  return { ...span, session_id: typeof id === 'string' ? id + suffix : null };
 }
 
 /** `first.shards` has the likeliest owner first. */
@@ -36,7 +44,7 @@ export async function readFromShards(
   limit: number,
 ): Promise<PageJson> {
   const spans: AnySpan[] = [];
-  let gaps: GapJson[] = [];
+  let gaps = shards.doubt ? [unreachable(shards, first, shards.doubt)] : [];
   let createdMs: number | null = null;
   let cursor = first;
   do {
@@ -44,13 +52,11 @@ export async function readFromShards(
     const shard = shards.nameOf(number);
     const page = await shards.read(number, { ...cursor, shards: [] }, limit - spans.length);
     if (typeof page === 'string') {
-      const untilMs = Math.min(shards.nowMs(), cursor.untilMs ?? Infinity);
-      const period = { since_ms: Math.min(cursor.atMs, untilMs), until_ms: untilMs };
-      gaps.push({ ...period, reason: 'unreachable', message: page, shard });
+      gaps.push({ ...unreachable(shards, cursor, page), shard });
       cursor = firstCursor(cursor, others);
       continue;
     }
-    spans.push(...page.spans.map((span) => inShard(span, number, shard)));
+    spans.push(...page.spans.map((span) => ({ ...withShardId(span, number), shard })));
     const isNew = (gap: GapJson): boolean =>
       gap.reason !== 'shard_removed' || !gaps.some((known) => known.shard === gap.shard);
     gaps.push(...page.gaps.filter(isNew).map((gap) => ({ shard, ...gap })));

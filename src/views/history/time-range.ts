@@ -113,6 +113,9 @@ function periodOf(field: keyof GivenTimes, given: GivenTimes, basis: TimeBasis, 
   const { nowMs } = basis;
   const text = String(value).trim().toLowerCase().replace(/\s+/g, ' ');
   const point = (ms: number): Period => [Math.max(0, ms), Math.max(0, ms)];
+  if (typeof value === 'number' && /^\d{10}(\.|$)/.test(text)) {
+    throw new BadTime(field, `${text} looks like seconds; a number is in ms since 1970`);
+  }
   if (typeof value === 'number' && Number.isInteger(value) && value >= 0 && value <= TIME_MS_MAX)
     return point(value);
   if (text === 'now') return point(nowMs);
@@ -130,7 +133,10 @@ function periodOf(field: keyof GivenTimes, given: GivenTimes, basis: TimeBasis, 
       : periods.find(([, lastMs]) => lastMs >= afterMs);
   const period = found ?? periods[0];
   if (period !== undefined) return period;
-  throw new BadTime(field, `${JSON.stringify(String(value))} is no time that exists; ${FORMS}`);
+  throw new BadTime(
+    field,
+    `${JSON.stringify(String(value))} cannot be read as a time that exists; ${FORMS}`,
+  );
 }
 
 /** Throws BadTime. */

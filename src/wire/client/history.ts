@@ -14,9 +14,20 @@ export type HistoryPosition = {
   readonly skip: number;
   /** Spans that began up to this revision were returned before a gap. */
   readonly after: number;
+  /** A checksum of the names that the caller may see, among which `skip` counts; 0 at first. */
+  readonly scope: number;
+  /** The replay that a node has kept at this place; 0 for none. Any other node starts a new one. */
+  readonly job: number;
 };
 
-export const FIRST_POSITION: HistoryPosition = { revision: 0, is_open: false, skip: 0, after: 0 };
+export const FIRST_POSITION: HistoryPosition = {
+  revision: 0,
+  is_open: false,
+  skip: 0,
+  after: 0,
+  scope: 0,
+  job: 0,
+};
 
 export type HistoryPart = {
   /**

@@ -4,11 +4,12 @@
  * more only while that costs no more than the query itself has.
  */
 import type { LockMachine } from '../../core/locks/lock-machine.js';
-import { CAUSE_UNKNOWN } from '../../schema/rows/span-rows.js';
+import { Mode } from '../../schema/primitives.js';
+import { CAUSE_UNKNOWN, SpanKind } from '../../schema/rows/span-rows.js';
 import type { HistoryBase } from '../../storage/history/history-directory.js';
 import type { Sliced } from '../history-bases.js';
 import { HISTORY_OUTER_WORK } from '../limits.js';
-import type { Span, SpanTracker } from './span-tracker.js';
+import { modeOf, type Span, type SpanTracker } from './span-tracker.js';
 import type { OnEvent, Replay, TimedLog } from './timed-log.js';
 
 function workLimitOf({ work }: TimedLog): number {
@@ -18,6 +19,13 @@ function workLimitOf({ work }: TimedLog): number {
 /** The base from which a replay reaches the event with this revision first. */
 export function baseBefore({ bases }: TimedLog, revision: number): HistoryBase | undefined {
   return bases.findLast((base) => base.revision < revision);
+}
+
+/** A lease keeps the revision of its grant, so that is all that a later state tells. */
+function isDowngradedLater(span: Span, { claims }: LockMachine): boolean {
+  if (span.kind !== SpanKind.Hold || modeOf(span) !== Mode.Shared) return false;
+  const [first] = claims.of(span.name);
+  return first?.number === span.token && modeOf(first) === Mode.Exclusive;
 }
 
 /** Replaces estimated starts by the times of their entries, the newest interval first. */
@@ -37,7 +45,7 @@ export function* findStarts(log: TimedLog, spans: readonly Span[]): Sliced<void>
       }
       if (replay.machine.revision < span.revision) break;
       span.startMs = replay.last.atMs;
-      span.isEstimated = replay.last.isEstimated;
+      span.isEstimated = replay.last.isEstimated || isDowngradedLater(span, replay.machine);
     }
     log.end(replay);
   }

@@ -17,8 +17,9 @@ import { packRow } from '../../wire/client/rows.js';
 import type { Sliced } from '../history-bases.js';
 import { HISTORY_OPEN_SPANS_MAX, HISTORY_PART_WORK, HISTORY_SPARE_STATE_BYTES } from '../limits.js';
 import { baseBefore, findEnds, findStarts } from './outer-times.js';
-import { type Moment, type Span, SpanTracker } from './span-tracker.js';
-import type { OnEvent, Replay, TimedEntry, TimedLog } from './timed-log.js';
+import { type Span, SpanTracker } from './span-tracker.js';
+import type { OnEvent, Replay, TimedLog } from './timed-log.js';
+import { Trail } from './trail.js';
 
 /** What a job has found, before the node's main thread adds its part. */
 export type Found = Omit<SpanPage, 'work'>;
@@ -27,20 +28,6 @@ type Parts = Generator<unknown, Found>;
 
 /** More spans are open at once than a job may keep. */
 export class TooManySpans extends Error {}
-
-/** The revision that each entry of a replay has reached, and when. */
-type Trail = { readonly revision: number; readonly moment: Moment }[];
-
-/** The number of items at the start of `items` for which `isBefore` holds. */
-function countBefore<Item>(items: readonly Item[], isBefore: (item: Item) => boolean): number {
-  let [low, high] = [0, items.length];
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    if (isBefore(items[middle] as Item)) low = middle + 1;
-    else high = middle;
-  }
-  return low;
-}
 
 export class QueryJob {
   /** The most spans in the next part. */
@@ -64,7 +51,7 @@ export class QueryJob {
   /** Returns the last part. Throws TooManySpans. */
   *run(): Parts {
     const { position } = this.query;
-    const trail: Trail = [];
+    const trail = new Trail();
     const replay = yield* this.reach(trail);
     if (replay === null) return this.lacks(-1);
     if (!this.isReached(replay)) return this.lacks(replay.machine.appliedIndex, replay.isAtEnd);
@@ -82,9 +69,7 @@ export class QueryJob {
   private firstBase(): HistoryBase | undefined {
     const { log } = this;
     const { position, sinceMs } = this.query;
-    if (position.revision > 0) return baseBefore(log, position.revision);
-    const isBefore = (base: HistoryBase): boolean => base.index === 0 || log.timeOf(base) < sinceMs;
-    return log.bases[countBefore(log.bases, isBefore) - 1];
+    return position.revision > 0 ? baseBefore(log, position.revision) : log.baseAt(sinceMs);
   }
 
   /** True if the state is that at the position, or at the start of the range. */
@@ -103,12 +88,11 @@ export class QueryJob {
       if (base === undefined) return null;
       replay = yield* this.log.replayFrom(base);
     }
-    const { machine } = replay;
     while (!this.isReached(replay)) {
       const entry = replay.peek();
       if (entry === null) break;
       replay.apply(entry);
-      if (machine.events.count > 0) trail.push({ revision: machine.revision, moment: replay.last });
+      trail.note(replay);
       yield;
     }
     return replay;
@@ -120,18 +104,14 @@ export class QueryJob {
     const older: Span[] = [];
     for (const [span, { since, revision }] of this.tracker.begin(machine)) {
       this.checkOpen();
-      if (revision > base.revision) {
-        const { moment } = trail[countBefore(trail, (each) => each.revision < revision)]!;
-        span.startMs = moment.atMs;
-        span.isEstimated = moment.isEstimated;
-      } else {
+      if (!trail.setStart(span, base.revision)) {
         const estimateMs = since + log.offsetAt(baseBefore(log, revision) ?? log.bases[0]);
         span.startMs = Math.max(0, Math.min(estimateMs, log.timeOf(base), this.query.untilMs));
         if (revision > this.query.position.after) older.push(span);
       }
       yield;
     }
-    trail.length = 0;
+    trail.clear();
     this.noteShards(machine.shards);
     if (machine.stateBytes <= HISTORY_SPARE_STATE_BYTES) yield* findStarts(log, older);
   }
@@ -147,7 +127,7 @@ export class QueryJob {
     for (let { skip } = this.query.position; ; ) {
       const entry = replay.peek();
       if (entry === null) return replay.isAtEnd && log.head.isCurrent;
-      if (this.isBeyond(replay, entry)) return true;
+      if (log.isPast(this.query.untilMs, machine.appliedIndex, entry)) return true;
       const here = this.positionAt(replay, false, 0);
       replay.apply(entry, onEvent);
       this.checkOpen();
@@ -196,13 +176,6 @@ export class QueryJob {
     return overlaps && revision > position.after;
   }
 
-  /** A later leader's clock may be behind, so that its entries fall into the range again. */
-  private isBeyond({ machine }: Replay, { atMs, stampMs }: TimedEntry): boolean {
-    const { log } = this;
-    const { untilMs } = this.query;
-    return atMs > untilMs && stampMs + log.offsetAt(log.baseAfter(machine.appliedIndex)) > untilMs;
-  }
-
   private checkOpen(): void {
     if (this.tracker.open.size > HISTORY_OPEN_SPANS_MAX) throw new TooManySpans();
   }
@@ -219,8 +192,7 @@ export class QueryJob {
   }
 
   private positionAt({ machine }: Replay, isOpen: boolean, skip: number): HistoryPosition {
-    const { after } = this.query.position;
-    return { revision: machine.revision + 1, is_open: isOpen, skip, after };
+    return { ...this.query.position, revision: machine.revision + 1, is_open: isOpen, skip };
   }
 
   private part(state: HistoryPart['state'], next: HistoryPosition, { last }: Pick<Replay, 'last'>) {
@@ -232,6 +204,7 @@ export class QueryJob {
       is_sole_owner: isSoleOwner,
     };
     this.page = [];
+    this.createdMs = 0;
     this.workBefore = this.log.work;
     return { part, shards: [...this.shards] };
   }

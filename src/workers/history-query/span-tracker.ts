@@ -41,7 +41,7 @@ const CLAIM_EVENTS: ReadonlySet<number> = new Set([
   ...[EventKind.DelayEnded, EventKind.Queued, EventKind.Left],
 ]);
 
-function keyOf(kind: SpanKind, number: number, name: Uint8Array): string {
+export function keyOf(kind: SpanKind, number: number, name: Uint8Array): string {
   return `${kind} ${number} ${byteText(name, 0, name.length)}`;
 }
 
@@ -54,7 +54,7 @@ function partyOf(machine: LockMachine, claimant: Claimant): Party {
   };
 }
 
-function modeOf({ options }: Pick<Span | Claim, 'options'>): number {
+export function modeOf({ options }: Pick<Span | Claim, 'options'>): number {
   return options?.mode ?? Mode.Exclusive;
 }
 

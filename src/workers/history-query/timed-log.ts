@@ -1,15 +1,18 @@
 /**
  * The committed log as one query sees it, with a time of day for each entry. An entry from before
  * feature level 10 has none, and gets an estimate from its cluster time.
+ *
+ * Cluster time never goes back, but the time of day does when a clock is set. So the search for a
+ * time assumes only that, between two bases, their offset stays between its values at these bases.
  */
 import type { LockEvent } from '../../core/locks/event.js';
 import type { LockMachine } from '../../core/locks/lock-machine.js';
 import type { LogHead } from '../../replica/ports.js';
 import { Replayer } from '../../replica/snapshot/replay.js';
 import type { HistoryBase } from '../../storage/history/history-directory.js';
-import type { SealedWalk } from '../../storage/history/sealed-walk.js';
+import type { SealedWalk, SegmentList } from '../../storage/history/sealed-walk.js';
 import { stampOf, wallTimeOf } from '../../wire/disk/entry.js';
-import type { HistoryBases, Sliced } from '../history-bases.js';
+import type { BaseStart, HistoryBases, Sliced } from '../history-bases.js';
 import type { Moment } from './span-tracker.js';
 
 /** A new cluster raises its feature level within so many entries. */
@@ -31,9 +34,10 @@ class Entries {
   constructor(
     private readonly log: TimedLog,
     base: HistoryBase,
+    segments?: SegmentList,
   ) {
     this.index = base.index;
-    this.walk = log.source.walkFrom(base);
+    this.walk = log.source.walkFrom(base, segments);
   }
 
   /** Null at the end of the log, and where an entry cannot be read. */
@@ -61,7 +65,8 @@ export class TimedLog {
   work = 0;
   /** Oldest first. A base that proves to be damaged is removed. */
   readonly bases: HistoryBase[];
-  private readonly starts = new Map<HistoryBase, { stampMs: number; offsetMs: number | null }>();
+  private readonly starts = new Map<HistoryBase, BaseStart>();
+  private segments: SegmentList | undefined;
   private readonly replays = new Set<Replay>();
 
   constructor(
@@ -89,6 +94,29 @@ export class TimedLog {
     return this.startOf(base).stampMs + this.offsetAt(base);
   }
 
+  /** The last base before all entries from `sinceMs` on. */
+  baseAt(sinceMs: number): HistoryBase | undefined {
+    const base = this.bases.find((each, at) => {
+      const next = this.bases[at + 1];
+      if (next === undefined) return true;
+      const offsetMs = Math.max(this.offsetAt(each), this.offsetAt(next));
+      return this.startOf(next).stampMs + offsetMs >= sinceMs;
+    });
+    return base && (base.index === 0 || this.timeOf(base) < sinceMs) ? base : undefined;
+  }
+
+  /** True if `entry`, which follows `index`, and all later entries are after `untilMs`. */
+  isPast(untilMs: number, index: number, entry: TimedEntry): boolean {
+    if (entry.atMs <= untilMs) return false;
+    let { stampMs } = entry;
+    for (const base of this.bases) {
+      if (base.index <= index) continue;
+      if (stampMs + this.offsetAt(base) <= untilMs) return false;
+      ({ stampMs } = this.startOf(base));
+    }
+    return stampMs + this.head.offsetMs > untilMs;
+  }
+
   /** Null if the base is damaged. */
   *replayFrom(base: HistoryBase): Sliced<Replay | null> {
     const machine = yield* this.source.load(base);
@@ -113,10 +141,11 @@ export class TimedLog {
     for (const replay of this.replays) this.end(replay);
   }
 
-  private startOf(base: HistoryBase): { stampMs: number; offsetMs: number | null } {
-    const known = this.starts.get(base);
+  private startOf(base: HistoryBase): BaseStart {
+    const known = this.source.starts.get(base.index) ?? this.starts.get(base);
     if (known !== undefined) return known;
-    const entries = new Entries(this, base);
+    this.segments ??= this.source.segments();
+    const entries = new Entries(this, base, this.segments);
     try {
       let data = entries.next();
       const stampMs = data === null ? base.stampMs : stampOf(data);
@@ -124,7 +153,8 @@ export class TimedLog {
         data = left > 0 ? entries.next() : null;
       }
       const start = { stampMs, offsetMs: data && wallTimeOf(data) - stampOf(data) };
-      this.starts.set(base, start);
+      if (data === null) this.starts.set(base, start);
+      else this.source.starts.set(base.index, start);
       return start;
     } finally {
       entries.close();

@@ -127,7 +127,7 @@ t.test('History and Audit link to each other, and Audit hides the query', async 
 t.test('a range is typed in local time and kept in the address', async (t) => {
   await field('at').fill('25:61');
   await page.keyboard.press('Enter');
-  t.match(await textOf(page.locator('#bad-time')), '"25:61" is no time that exists');
+  t.match(await textOf(page.locator('#bad-time')), '"25:61" cannot be read as a time');
   t.equal(await rows.count(), 0);
   const asked = page.waitForRequest(/v1\/history/);
   await field('at').fill('2020-01-02 09:00');

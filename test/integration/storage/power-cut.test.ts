@@ -104,15 +104,20 @@ t.test('what moves into the history is never lost, and appears whole', async (t)
 
 const DELETIONS = {
   trim: ['1 11 21', '11 21', '21'],
-  cut: ['1 11 21', '11 21', '21'],
+  cut: ['1 11 21', '1 21'],
   wipe: ['', '1 11 21'],
 };
 for (const [step, left] of Object.entries(DELETIONS)) {
-  t.test(`${step}: an interrupted deletion leaves no gap and no partial file`, async (t) => {
-    const { during } = cutsOf(t, 'fill the history', step);
-    t.strictSame(shapes(during, 'history/segment-*'), left);
-    t.ok(during.every(hasOnlyWholeParts));
-  });
+  t.test(
+    `${step}: an interrupted deletion leaves no unrecorded gap and no partial file`,
+    async (t) => {
+      const { during } = cutsOf(t, 'fill the history', step);
+      t.strictSame(shapes(during, 'history/segment-*'), left);
+      const holed = during.filter((tree) => shapes([tree], 'history/segment-*')[0] === '1 21');
+      t.ok(holed.every((tree) => indexesIn(tree, 'history/gap-*').includes(21)));
+      t.ok(during.every(hasOnlyWholeParts));
+    },
+  );
 }
 
 /** What verify and a start make of a tree: its faults, or the number of entries of each term. */

@@ -62,7 +62,7 @@ t.test('a range has defaults, and a time of day at its end follows its start', a
 t.test('a time that occurs twice covers both, and one that is skipped is refused', async (t) => {
   t.equal(rangeOf({ at: '2026-10-25 02:30' }), '10-25T00:30:00 +3659999');
   t.equal(rangeOf({ at: '2026-10-25' }), '10-24T22:00:00 +89999999');
-  t.match(rangeOf({ at: '2026-03-29 02:30' }), /no time that exists/);
+  t.match(rangeOf({ at: '2026-03-29 02:30' }), /a time that exists/);
 });
 
 t.test('what could mean several things, or nothing, is refused', async (t) => {
@@ -82,7 +82,8 @@ t.test('what could mean several things, or nothing, is refused', async (t) => {
     'NaN',
   ];
   for (const at of wrong)
-    t.match(rangeOf({ at }), /is no time that exists; give a time such as/, at);
+    t.match(rangeOf({ at }), /cannot be read as a time that exists; give a time such as/, at);
+  t.match(rangeOf({ at: 1_799_374_327 }), /looks like seconds/);
   t.match(rangeOf({ at: '2027-01-09' }), /in the future/);
   t.match(rangeOf({ since: '1h', until: '2h' }), /end before it begins/);
   t.match(rangeOf({ at: '1h', since: '2h' }), /either a moment/);
