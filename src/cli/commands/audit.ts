@@ -70,11 +70,12 @@ async function demandOneShard(layout: LayoutWatch): Promise<void> {
 }
 
 async function show(input: CommandInput): Promise<number> {
-  const [{ doubtAbout, oldestOf }, { openSource, WAIT_MS }, { LayoutWatch }] = await Promise.all([
-    import('../../ops/audit-export/stream-start.js'),
-    import('../../ops/audit-export/source.js'),
-    import('../../ops/audit-export/layout-watch.js'),
-  ]);
+  const [{ asGap, doubtAbout, oldestOf }, { openSource, WAIT_MS }, { LayoutWatch }] =
+    await Promise.all([
+      import('../../ops/audit-export/stream-start.js'),
+      import('../../ops/audit-export/source.js'),
+      import('../../ops/audit-export/layout-watch.js'),
+    ]);
   const prefix = input.text('prefix') ?? '';
   refusePattern(input, '--prefix', { prefix });
   const signal = stopSignal();
@@ -92,7 +93,11 @@ async function show(input: CommandInput): Promise<number> {
       start === 'oldest' ? await oldestOf(pages, (text) => input.output.note(text)) : start;
     let checkedAtMs = performance.now();
     for (let printed = 0, isFirst = true; !signal.aborted; isFirst = false) {
-      const page = await pages.page({ prefix, from, limit: AUDIT_ROWS_MAX, waitMs });
+      const page = await pages
+        .page({ prefix, from, limit: AUDIT_ROWS_MAX, waitMs })
+        .catch((error: unknown) => {
+          throw isFirst ? error : asGap(error, from);
+        });
       if (page === undefined) break;
       const doubt = isFirst && typeof start === 'number' ? doubtAbout(String(given), page) : null;
       if (doubt !== null) input.output.note(doubt);

@@ -151,7 +151,8 @@ export const explainCommand: CommandSpec = {
   details:
     'Prints a one-word cause for programs, then the holders and their leases, any delay, what ' +
     'would free the lock, the queue and the latest events. With the verb audit it also names the ' +
-    'last holder of a free lock. With --lease or --request it explains ' +
+    'last holder of a lock that has recently become free; holdfast history has earlier ones. ' +
+    'With --lease or --request it explains ' +
     'why that lease or request does or does not hold the lock. NAME may then be omitted, as long ' +
     'as the nodes retain an event that names the lock. With --session alone it uses the latest ' +
     'events to show whether the session is alive and what it holds and waits for, or how it ' +

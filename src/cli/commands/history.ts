@@ -30,6 +30,8 @@ import { LITERAL, refusePattern } from '../patterns.js';
 const PAGE_MS = 5_000;
 /** The time for one page, which may need every member of every shard. */
 const PAGE_MS_MAX = 120_000;
+/** POSIX forms such as `CET-1CEST,M3.5.0,M10.5.0/3` and `<+0530>-5:30`. */
+const ZONE_RULE = /[,<]/;
 
 function subjectOf(input: CommandInput): Subject {
   const [name, prefix] = [input.args[0], input.text('prefix')];
@@ -106,10 +108,18 @@ async function run(input: CommandInput): Promise<number> {
   const { HistoryPages, checkSubject } = await import('../../client/history.js');
   checkSubject(subject);
   const printer = new Printer(input, subject, range);
-  await withRouter(readClusterOptions(input), async (router) => {
-    const pages = new HistoryPages(router, subject);
+  const options = readClusterOptions(input);
+  const pageMs = options.isTimeoutGiven ? options.timeoutMs : PAGE_MS_MAX;
+  if (ZONE_RULE.test(process.env['TZ'] ?? '')) {
+    input.output.note('TZ is a rule that Node takes for UTC; give a name such as Europe/Berlin');
+  }
+  await withRouter(options, async (router) => {
+    const pages = new HistoryPages(router, subject, options.timeoutMs);
     for (let cursor: Cursor | null = firstCursor(range); cursor !== null; ) {
-      const [left, soon] = [router.timeLeft(PAGE_MS_MAX), router.timeLeft(PAGE_MS)];
+      const [left, soon] = [
+        router.timeLeft(pageMs),
+        router.timeLeft(Math.min(PAGE_MS, pageMs / 4)),
+      ];
       const page: PageJson = await pages.read(
         cursor,
         HISTORY_PAGE_SPANS_MAX,

@@ -108,7 +108,8 @@ export class Exporter {
     positions.demandOneOf([clusterId, ...records.map((record) => record.cluster_id)]);
     const doubt = typeof from === 'number' ? doubtAbout(String(from), head) : null;
     if (doubt !== null) this.plan.note(doubt);
-    const next = from === 'oldest' ? await oldestOf(pages, this.plan.note) : from;
+    const oldest = () => oldestOf(pages, this.plan.note, !this.plan.skipsLost);
+    const next = from === 'oldest' ? await this.patiently(!isOnce, null, oldest) : from;
     if (from !== null && next === null) return;
     if (from !== null) positions.add({ clusterId, next });
     this.followLayout();
@@ -199,7 +200,8 @@ export class Exporter {
     const { positions, isOnce, skipsLost } = this.plan;
     const { position, source } = stream;
     try {
-      position.next ??= await oldestOf(source.pages, (text) => this.noteOn(stream, text));
+      const note = (text: string): void => this.noteOn(stream, text);
+      position.next ??= await oldestOf(source.pages, note, !skipsLost && !stream.isRemoved);
       const wanted = { prefix: positions.prefix, from: position.next, limit: BATCH_EVENTS };
       return await source.pages.page({ ...wanted, waitMs: isOnce ? 0 : WAIT_MS });
     } catch (error) {

@@ -1,8 +1,11 @@
 /** Finds where the audit stream begins, and says so if a reader could assume more. */
+import { setTimeout as delay } from 'node:timers/promises';
+import { ErrorCode, HoldfastError, isHoldfastError } from '../../client/errors.js';
 import type { AuditPages, WirePage } from '../../client/streams/audit-pages.js';
 import { BadTime, readRange } from '../../views/history/time-range.js';
 
 const FOR_A_TIME = 'holdfast history takes a time';
+const RETRY_MS = 500;
 const YEAR_MS = 365 * 86_400_000;
 
 /** The time of the first event from `revision` on that the caller may see; '' if it is unknown. */
@@ -14,10 +17,14 @@ async function timeOfRevision(pages: AuditPages, revision: number): Promise<stri
   return typeof unixMs === 'number' ? new Date(unixMs).toJSON() : '';
 }
 
-/** The oldest revision that any member has; null if the pages were closed. */
+/**
+ * The oldest revision that any member has; null if the pages were closed. With `needsAll`, it
+ * rejects with NO_QUORUM if a member that may have older events does not answer.
+ */
 export async function oldestOf(
   pages: AuditPages,
   note: (text: string) => void,
+  needsAll = false,
 ): Promise<number | null> {
   const start = await pages.oldest();
   if (start === undefined || start.revision <= 1) return start?.revision ?? null;
@@ -27,8 +34,21 @@ export async function oldestOf(
     silent.length === 0
       ? 'older events are not retained, or are behind a gap'
       : `older events may be on node ${silent.join(', ')}, which did not answer`;
+  if (needsAll && silent.length > 0) {
+    await delay(RETRY_MS);
+    throw new HoldfastError(ErrorCode.NoQuorum, { message: `${why}; --skip-lost gives them up` });
+  }
   note(`the audit stream begins at revision ${revision}${time && `, at ${time}`}; ${why}`);
   return revision;
+}
+
+/** Words a COMPACTED in the middle of the stream, where the page at `from` was wanted. */
+export function asGap(error: unknown, from: number | null): unknown {
+  if (!isHoldfastError(error, 'COMPACTED')) return error;
+  const { number, details, outcome } = error;
+  const gap = `no member has the events from revision ${from}`;
+  const message = `${gap}; go on with --from ${details.oldestRevision}`;
+  return new HoldfastError(number, { message, details, outcome });
 }
 
 /** True for the digits of a recent date, of seconds or ms since 1970, or with a leading zero. */

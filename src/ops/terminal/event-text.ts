@@ -34,7 +34,7 @@ function whatOf({ type, fencing_token: token, place, cause }: EventJson): string
     case 'enabled':
       return 'enabled again';
     case 'refused':
-      return `an operator's command was refused: ${cause}`;
+      return `an operator's command or read was refused: ${cause}`;
     case 'fenced':
       return `a guard refused token ${token}, it had seen ${place}`;
     case 'expelled':

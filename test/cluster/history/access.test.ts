@@ -134,6 +134,18 @@ t.test('--from says when it may have been given a time', async (t) => {
   t.equal((await holdfast('paged', 'audit', '--from', '1', '--count', '1')).err, '');
 });
 
+t.test('a zone that Node cannot read is named', async (t) => {
+  const env = { HOLDFAST_AUTH_TOKEN: tokens.paged, TZ: 'CET-1CEST,M3.5.0,M10.5.0/3' };
+  const { err } = await runCli(t, ['history', 'x', '--endpoints', cluster.endpointList], env);
+  t.match(err, 'TZ is a rule that Node takes for UTC');
+});
+
+t.test('a caller without any rate gets LIMIT', async (t) => {
+  await operator.change('/v1/quotas', { scope: 'principal', subject: 'teller', rate: 0 });
+  await t.rejects(teller.history({ name: 'bank/vault', deadlineMs: 2_000 }), { code: 'LIMIT' });
+  await operator.change('/v1/quotas', { scope: 'principal', subject: 'teller', rate: 5_000 });
+});
+
 t.test('an export is closed to other users', async (t) => {
   const [to, checkpoint] = ['events', 'checkpoint'].map((name) =>
     path.join(cluster.directory, name),

@@ -280,8 +280,22 @@ for (let seed = 1; seed <= sized(1, 5); seed += 1) {
     t.equal(status, 1, failure);
     t.match(out, /unknown from .*: only members that did not answer may have it: node . \(/);
     await Promise.all([main.restart(2), main.restart(3)]);
+    const ids = await Promise.all(
+      [[], ['--shard', 's1']].map(async (words) => {
+        const { out } = await shards.run('history', 'eu/a', '--json', ...words, ...PATIENT);
+        return out.match(/"session_id":"\w{34}"/g);
+      }),
+    );
+    t.ok(ids[0]);
+    t.strictSame(ids[1], ids[0], 'an id names its shard, also with --shard');
 
     await play.replace(2, 5);
+    await main.kill(3);
+    const [to, checkpoint] = ['events', 'checkpoint'].map((name) => `${main.directory}/${name}`);
+    const send = ['audit', 'send', '--once', '--to', to!, '--checkpoint', checkpoint!];
+    const sent = await shards.run(...send, '--shard', 'main', ...PATIENT);
+    matchExactly(t, sent, { status: 69, err: /may be on node 3.*--skip-lost/ });
+    await main.restart(3);
     t.match(
       await play.replace(3, 6),
       /warning: only node 3 has the history from revision 1 \(20.*Z\) until/,

@@ -137,7 +137,7 @@ t.test('every kind of event has a text, in a watch and in the audit stream', asy
     '7  at 1.500 s  names that start with jobs/  disabled: no new acquires',
   );
   t.equal(wordsOf('enabled', { name: '', place: 1 }), '7  at 1.500 s  all names  enabled again');
-  const refused = "an operator's command was refused: CONFLICT";
+  const refused = "an operator's command or read was refused: CONFLICT";
   t.equal(wordsOf('refused', { cause: 'CONFLICT' }), `7  at 1.500 s  jobs/a  ${refused}`);
   t.equal(
     wordsOf('fenced', { token: 4, place: 5, cause: 'STALE_TOKEN' }),
