@@ -177,7 +177,7 @@ export class Matrix {
       const fields =
         route.verb === 'watch'
           ? [route.id === 'watch-prefix' ? 'prefix' : 'name']
-          : namingFields(route.command);
+          : namingFields(route.id === 'history' ? Commands.History : route.command);
       return fields.flatMap((field) =>
         (field === '' ? [null] : PLACES).map((place) => ({ route, field, place })),
       );
