@@ -251,6 +251,11 @@ t.test('the audit stream says what caused each event, the same on every node', a
   });
   const none = await client.get(`${leader}/v1/audit?prefix=audited%2F&wait_ms=50`);
   t.same(none.json.events, []);
+  const spans = await waitFor('a page with the hold', async () => {
+    const { json } = await client.get(`${follower}/v1/history?name=${name}`);
+    return json.spans?.length > 0 && json.spans;
+  });
+  matchExactly(t, spans, [{ kind: 'hold', name: 'audited/one', cause: 'released' }]);
 });
 
 t.test('I6: an operator’s command has one effect, on any node, and says who holds', async (t) => {
