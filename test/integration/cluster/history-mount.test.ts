@@ -22,13 +22,13 @@ const cluster = await Cluster.start({
 });
 t.teardown(() => void spawnSync('umount', ['-l', place]));
 
-t.test('a history that cannot be kept is given up, and the node serves on', async (t) => {
+t.test('a history that cannot be kept is reported, and the node serves on', async (t) => {
   const driver = await EntryDriver.open(cluster, 'entries');
   await driver.giveUntil('a cut of the log', async () => {
     return ((await cluster.status(1)).counters['log_base_index'] ?? 0) > 60;
   });
   driver.close();
-  t.match(cluster.output(1), /history cannot be read/, 'it is told');
+  t.match(cluster.output(1), /history cannot be written/, 'it is told');
   await cluster.kill(1);
   await cluster.restart(1);
   await cluster.leader();
