@@ -63,7 +63,7 @@ export interface TermsView {
   readonly mode?: LockMode;
   /** The permits that it takes of a semaphore. */
   readonly permits?: number;
-  /** The permits that the semaphore has. */
+  /** The most permits that it allows all holders together. */
   readonly capacity?: number;
   /** The number of locks in its set; their names are not shown. */
   readonly setSize?: number;
@@ -143,7 +143,7 @@ export interface LockSummary {
   readonly fencing: string;
   /** How it is in use; null without a holder, delay or capacity. */
   readonly mode: LockMode | null;
-  /** The permits of a semaphore. */
+  /** The least of the holders and delays, else the first waiter’s. */
   readonly capacity?: number;
   /** How many of them holders and delays have. */
   readonly permitsTaken?: number;

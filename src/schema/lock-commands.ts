@@ -170,10 +170,15 @@ export const LOCK_COMMANDS = {
         words: MODE_NAMES,
       }),
       optional('permits', 'uint', 'semaphore: how many to take; default: 1', RESERVED),
-      optional('capacity', 'uint', 'semaphore: the permits that it has', {
-        ...RESERVED,
-        range: () => [1, CAPACITY_MAX],
-      }),
+      optional(
+        'capacity',
+        'uint',
+        'semaphore: the most permits that all holders may have together',
+        {
+          ...RESERVED,
+          range: () => [1, CAPACITY_MAX],
+        },
+      ),
       optional(
         'expected_revision',
         'uint',

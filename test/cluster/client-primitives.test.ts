@@ -185,6 +185,39 @@ t.test('a client that takes over its own session has lost the old leases at once
   await taken.session.close();
 });
 
+t.test('workers roll from a capacity of 2 to 4 and back', async (t) => {
+  const capacities = [2, 2, 2, 2, 2, 2];
+  const inside = new Map<number, number>();
+  let [holds, most, excess, isOver] = [0, 0, 0, false];
+  const work = async (worker: number): Promise<void> => {
+    const own = await connected(t);
+    while (!isOver) {
+      const capacity = capacities[worker]!;
+      await own.withLock('rolling', { mode: 'semaphore', capacity, ...PATIENT }, async () => {
+        inside.set(worker, capacity);
+        most = Math.max(most, inside.size);
+        if (inside.size > Math.min(...inside.values())) excess += 1;
+        await own.get('rolling');
+        inside.delete(worker);
+        holds += 1;
+      });
+    }
+  };
+  const workers = Promise.all(capacities.map((_, worker) => work(worker)));
+  const until = (what: string, isSo: () => boolean) => Promise.race([workers, waitFor(what, isSo)]);
+  for (const capacity of [4, 2]) {
+    for (const worker of capacities.keys()) {
+      capacities[worker] = capacity;
+      const wanted = holds + 20;
+      await until('more holds', () => holds >= wanted);
+    }
+    await until('more than two holders', () => most > 2);
+  }
+  isOver = true;
+  await workers;
+  t.equal(excess, 0);
+});
+
 t.test('a mismatch names its lock in a set', async (t) => {
   await using _permit = await client.acquire('mixed/b', { mode: 'semaphore', capacity: 3 });
   const { details } = await rejected(client.acquireAll(['mixed/a', 'mixed/b']), 'MODE_MISMATCH');

@@ -100,12 +100,13 @@ export class InvariantChecker {
     }
     holders.set(token, options);
     const all = [...holders.values(), ...claimsOn(this.delays, name).values()];
-    const { mode = Mode.Exclusive, capacity = 0 } = options;
-    const isAlike = all.every((one) => one.mode === mode && (one.capacity ?? 0) === capacity);
+    const { mode = Mode.Exclusive } = options;
+    const isAlike = all.every((one) => one.mode === mode);
     demand(mode !== Mode.Exclusive || all.length === 1, 'I1: a writer is alone', event);
-    demand(mode === Mode.Exclusive || isAlike, 'I1: holders have one mode and capacity', event);
+    demand(mode === Mode.Exclusive || isAlike, 'I1: holders have one mode', event);
     const permits = all.reduce((sum, one) => sum + (one.permits ?? 0), 0);
-    demand(permits <= capacity, 'permits are within the capacity', event);
+    const isWithin = all.every(({ capacity = 0 }) => permits <= capacity);
+    demand(isWithin, 'permits are within the capacity of each holder', event);
   }
 
   private checkEnd(event: ModelEvent): void {

@@ -10,7 +10,7 @@ import {
 import type { ModelCommand, ModelOptions, ModelOutcome } from './model-types.js';
 import { isDeadlock } from './naive-deadlock.js';
 import { expireLockIfDue } from './naive-expiry.js';
-import { type Asked, enqueue, fits, grant, holderFields } from './naive-grants.js';
+import { type Asked, enqueue, fits, grant, holderFields, shownCapacity } from './naive-grants.js';
 import { isRevoked } from './naive-identity.js';
 import type { NaiveMachine } from './naive-machine.js';
 import { leastLimit, policyOf, ttlRange } from './naive-policies.js';
@@ -143,9 +143,13 @@ function refusal(machine: NaiveMachine, asked: Asked, expected = NONE): Fields |
     if (revision > expected) return { code: OutcomeCode.Conflict, revision };
   }
   for (const [cause, name] of names.entries()) {
-    const users = [...machine.takersOf(name), ...machine.waitersOf(name)];
-    const other = users.find((user) => user.options.capacity !== options.capacity);
-    if (other) return { code: OutcomeCode.ModeMismatch, ttlMs: other.options.capacity ?? 0, cause };
+    const [takers, waiters] = [machine.takersOf(name), machine.waitersOf(name)];
+    const capacity = shownCapacity(takers, waiters);
+    if (takers.length + waiters.length === 0 || capacity === options.capacity) continue;
+    if (!capacity || !options.capacity || machine.featureLevel < 13) {
+      return { code: OutcomeCode.ModeMismatch, ttlMs: capacity, cause };
+    }
+    machine.note('a semaphore with two capacities');
   }
   return undefined;
 }

@@ -38,7 +38,14 @@ export function freeResultDeadAt(machine: NaiveMachine, request: RequestRecord):
 export function fits({ mode, permits = 0, capacity = 0 }: ModelOptions, others: Claim[]): boolean {
   if (mode === Mode.Shared) return others.every(({ options }) => options.mode === Mode.Shared);
   if (mode !== Mode.Semaphore) return others.length === 0;
-  return others.reduce((sum, { options }) => sum + (options.permits ?? 0), permits) <= capacity;
+  const taken = others.reduce((sum, { options }) => sum + (options.permits ?? 0), permits);
+  return taken <= capacity && others.every(({ options }) => taken <= (options.capacity ?? 0));
+}
+
+/** The capacity that a lock with these holders and delays, and these waiters, shows. */
+export function shownCapacity(takers: Claim[], waiters: Claim[]): number {
+  const stated = (takers.length > 0 ? takers : waiters.slice(0, 1)).map(({ options }) => options);
+  return stated.length === 0 ? 0 : Math.min(...stated.map(({ capacity = 0 }) => capacity));
 }
 
 /** Token, since, deadline, principal and metadata. A delay has no token, and nobody has nothing. */

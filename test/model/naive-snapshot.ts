@@ -12,6 +12,7 @@ import {
   outcomeOf,
 } from './model-types.js';
 import { mayUse } from './naive-access.js';
+import { shownCapacity } from './naive-grants.js';
 import type { NaiveMachine } from './naive-machine.js';
 import {
   accessText,
@@ -57,7 +58,7 @@ export function useOf(machine: NaiveMachine, name: string): ModelUse {
   const [takers, waiters] = [machine.takersOf(name), machine.waitersOf(name)];
   const holders = machine.holdersOf(name).filter((lease) => leaseDeadline(lease) > now);
   const alive = waiters.filter((wait) => waitDeadline(wait) > now);
-  const capacity = [...takers, ...waiters][0]?.options.capacity ?? 0;
+  const capacity = shownCapacity(takers, waiters);
   const isYieldRequested = waiters.some(({ options }) => options.asksYield);
   const isPlain = !isYieldRequested && takers.every(({ options }) => !compactOptions(options));
   return {

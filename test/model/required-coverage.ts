@@ -313,6 +313,7 @@ const ENDS = [...EXPIRIES, 'Released', 'SessionClosed', 'Forced'];
 export const REQUIRED_FOR_PRIMITIVES: readonly string[] = [
   ...each('Acquire BadRequest', 'mode', 'capacity', 'permits', 'more_names', 'ttl_ms', 'ask_yield'),
   ...each('Acquire BadRequest', 'lock_delay_ms', 'hold_ms_max', 'hold_ms_min', 'accepts_hold_max'),
+  'a semaphore with two capacities',
   ...each('Acquire', 'Deadlock', 'Deadlock replay', 'ModeMismatch', 'ModeMismatch replay'),
   ...each('Acquire', 'Conflict', 'Disabled', 'Limit leases', 'Limit waiters', 'RequestMismatch'),
   ...each('Upgrade', 'Ok', 'Ok replay', 'LockBusy', 'ModeMismatch', 'StaleLease Expired'),

@@ -96,7 +96,8 @@ function modeOf(machine: NaiveMachine, dice: Dice, theme: Theme, name: string): 
   const known = user?.options.capacity;
   const isSemaphore = user === undefined ? shares.semaphore : known ? 85 : 6;
   if (dice.chance(isSemaphore)) {
-    const capacity = known && dice.chance(95) ? known : 1 + dice.below(4);
+    const capacity =
+      known && dice.chance(machine.featureLevel < 13 ? 95 : 65) ? known : 1 + dice.below(4);
     const permits = dice.chance(40) ? undefined : 1 + dice.below(capacity);
     return { mode: Mode.Semaphore, capacity, permits };
   }

@@ -69,14 +69,15 @@ func (c *Client) sharesClusterWith(other *Client) bool {
 
 // shutOut says whether these leases on one lock are enough to keep the acquire in the queue.
 func shutOut(leases []*Lease, t *terms) bool {
-	permits := t.Permits
+	permits, capacity := t.Permits, t.Capacity
 	for _, l := range leases {
-		if l.terms.Capacity != t.Capacity {
+		if (l.terms.Capacity == 0) != (t.Capacity == 0) {
 			return false // The cluster answers MODE_MISMATCH.
 		} else if t.Capacity == 0 && (t.Mode != Shared || l.Mode() != Shared) {
 			return true
 		}
 		permits += l.terms.Permits
+		capacity = lesser(capacity, l.terms.Capacity)
 	}
-	return permits > t.Capacity
+	return permits > capacity
 }

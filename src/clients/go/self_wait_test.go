@@ -106,6 +106,7 @@ func TestANestedAcquireIsRefusedOnlyIfItsWaitCanNeverEnd(t *testing.T) {
 		"shared in shared":    {options{shared}, options{shared}, nil},
 		"permits that fit":    {options{permits(2, 3)}, options{permits(1, 3)}, nil},
 		"too many permits":    {options{permits(2, 3)}, options{permits(2, 3)}, deadlock},
+		"a smaller capacity":  {options{permits(2, 2)}, options{permits(1, 4)}, deadlock},
 		"a try":               {nil, options{holdfast.WithWait(0)}, holdfast.ErrLockBusy},
 		"a limited wait":      {nil, options{holdfast.WithWait(time.Hour)}, errQueued},
 		"a maximum hold":      {options{holdfast.WithMaxHold(time.Hour)}, nil, errQueued},

@@ -3,6 +3,7 @@
  * rules of docs/reference/semantics.md forbid. A token or place below the stream's first revision
  * may belong to a lease, delay or wait that the stream has not shown.
  */
+import { ValueCounts } from '../../collections/value-counts.js';
 import { type LockEvent, report, type StreamFaults, StreamRule } from './stream-event.js';
 
 /** A lock's live state, as read from a node. The optional members default to an ordinary lock's. */
@@ -51,6 +52,7 @@ export class LockModel {
   private readonly waits = new Map<number, LeaseOptions>();
   /** Of holders and delays. */
   private permitsTaken = 0;
+  private capacities: ValueCounts | undefined;
   /** Each is true once nothing of its kind can be left from before the stream. */
   private readonly knows: { holders: boolean; delays: boolean; waits: boolean };
 
@@ -123,7 +125,7 @@ export class LockModel {
     return !isKnown && tokenOrPlace < this.first;
   }
 
-  /** The oldest holder, or else the oldest delay. All of them have its mode and capacity. */
+  /** The oldest holder, or else the oldest delay. All of them have its mode. */
   private occupant(): readonly [number, LeaseOptions] | undefined {
     return this.holders.entries().next().value ?? this.delays.entries().next().value;
   }
@@ -146,7 +148,7 @@ export class LockModel {
   }
 
   private onGranted(event: LockEvent): void {
-    const { token, mode, previousToken, permits, timeMs } = event;
+    const { token, mode, previousToken, timeMs } = event;
     let sinceMs: number | null = timeMs;
     if (previousToken > 0) {
       const before = this.takeHolder(event, previousToken, 'is replaced');
@@ -159,7 +161,14 @@ export class LockModel {
     this.demandFit(event);
     if (mode === 'exclusive') this.clear();
     this.holders.set(token, { ...optionsOf(event), sinceMs });
-    this.permitsTaken += permits;
+    this.count(event, 1);
+  }
+
+  private count({ permits, capacity }: LeaseOptions, sign: number): void {
+    if (permits === 0) return;
+    this.permitsTaken += sign * permits;
+    this.capacities ??= new ValueCounts();
+    this.capacities.add(capacity, sign);
   }
 
   /** An exclusive lease proves that there is no other. After a fault, this prevents repeats. */
@@ -167,14 +176,16 @@ export class LockModel {
     this.holders.clear();
     this.delays.clear();
     this.permitsTaken = 0;
+    this.capacities = undefined;
     this.knows.holders = true;
     this.knows.delays = true;
   }
 
   private demandFit(event: LockEvent): void {
     const { mode, capacity, permits } = event;
+    const least = this.capacities?.least ?? capacity;
     const [token, other] = this.occupant() ?? [];
-    const isBeside = mode !== 'exclusive' && other?.mode === mode && other.capacity === capacity;
+    const isBeside = mode !== 'exclusive' && other?.mode === mode;
     if (other !== undefined && !isBeside) {
       const held = this.holders.size > 0 ? `token ${token}` : `the delay of token ${token}`;
       const modes =
@@ -182,8 +193,9 @@ export class LockModel {
           ? ''
           : ` (${describe(event)} beside ${describe(other)})`;
       this.fault(event, `granted while ${held} has not ended${modes}`);
-    } else if (mode === 'semaphore' && this.permitsTaken + permits > capacity) {
-      this.fault(event, `granted ${describe(event)} while ${this.permitsTaken} are taken`);
+    } else if (mode === 'semaphore' && this.permitsTaken + permits > Math.min(capacity, least)) {
+      const of = least < capacity ? ` of ${least}` : '';
+      this.fault(event, `granted ${describe(event)} while ${this.permitsTaken}${of} are taken`);
     }
   }
 
@@ -234,12 +246,12 @@ export class LockModel {
       this.fault(event, `token ${token} ${what}, and ${holder} holds it`);
     }
     this.holders.delete(token);
-    this.permitsTaken -= lease?.permits ?? 0;
+    if (lease !== undefined) this.count(lease, -1);
     return lease;
   }
 
   private onEnded(event: LockEvent): void {
-    const { type, token, mode, permits, unavailableUntil: untilMs } = event;
+    const { type, token, mode, unavailableUntil: untilMs } = event;
     const isStranger = !this.holders.has(token) && !this.isOld(token, this.knows.holders);
     const lease = this.takeHolder(event, token, 'ended');
     if (lease !== undefined) this.demandOptions(event, lease);
@@ -254,7 +266,7 @@ export class LockModel {
     this.demandDelay(event, lease?.sinceMs ?? null);
     if (untilMs === 0) return;
     this.delays.set(token, { ...optionsOf(event), untilMs });
-    this.permitsTaken += permits;
+    this.count(event, 1);
   }
 
   private demandDelay(event: LockEvent, sinceMs: number | null): void {
@@ -291,6 +303,6 @@ export class LockModel {
       this.fault(event, `the delay of token ${token} ends ${delay.untilMs - timeMs} ms early`);
     }
     this.delays.delete(token);
-    this.permitsTaken -= delay.permits;
+    this.count(delay, -1);
   }
 }

@@ -188,9 +188,8 @@ export function boundsWaits(state: QuotaContext, { accounts }: Connection): bool
 function roomIn(lock: LockReading | null, { mode, permits, capacity }: Command): number {
   if (lock !== null && lock.waiters > 0) return 0;
   if (mode === Mode.Semaphore) {
-    return Math.floor(
-      Math.max(0, capacity - (lock?.use?.permitsTaken ?? 0)) / Math.max(1, permits),
-    );
+    const least = Math.min(capacity, lock?.use?.capacity || capacity);
+    return Math.floor(Math.max(0, least - (lock?.use?.permitsTaken ?? 0)) / Math.max(1, permits));
   }
   const held = lock?.use?.mode ?? (lock?.holder ? Mode.Exclusive : null);
   if (mode !== Mode.Shared) return held === null ? 1 : 0;

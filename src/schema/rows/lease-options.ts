@@ -14,7 +14,7 @@ export const OPTIONS = defineRow([
     words: MODE_NAMES,
   }),
   entry('permits', 'uint', 'the permits that it takes of a semaphore'),
-  entry('capacity', 'uint', 'the permits that the semaphore has'),
+  entry('capacity', 'uint', 'the most permits that it allows all holders together'),
   entry('set_size', 'uint', 'the number of locks in its set; their names are not shown', {
     neutral: 1,
   }),

@@ -99,7 +99,7 @@ export const LOCK_ROW = defineRow(
       isSparse: false,
       derive: ({ holder }) => holder && ((holder as Values)['mode'] ?? 'exclusive'),
     }),
-    entry('capacity', 'uint', 'the permits of a semaphore'),
+    entry('capacity', 'uint', 'the least of the holders and delays, else the first waiter’s'),
     entry('permits_taken', 'uint', 'how many of them holders and delays have', {
       derive: ({ capacity }) => (capacity === undefined ? undefined : 0),
     }),

@@ -262,8 +262,8 @@ const REMEDIES: Readonly<Record<string, readonly string[]>> = {
     'release what that owner holds and try again, or acquire the locks together as a set.',
   ],
   MODE_MISMATCH: [
-    'a semaphore takes only requests with its capacity, and any other lock takes no permits, ' +
-      'until it has no holder, delay or waiter.',
+    'a semaphore takes only requests for permits, and any other lock takes none, until it has no ' +
+      'holder, delay or waiter. Below feature level 13, all must state the same capacity.',
   ],
 };
 

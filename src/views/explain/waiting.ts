@@ -5,8 +5,9 @@ import { about, type Sentence } from './sentences.js';
 import { counted, durationOf } from './words.js';
 
 /** True if the holders and delays leave room for the waiter. */
-function fits(lock: LockJson, { mode, permits = 0 }: WaiterJson): boolean {
-  if (mode === 'semaphore') return permits <= freePermits(lock);
+function fits(lock: LockJson, waiter: WaiterJson): boolean {
+  const { mode, permits = 0 } = waiter;
+  if (mode === 'semaphore') return permits <= freePermits(lock, waiter);
   if (lock.holder === null && lock.delay === undefined) return true;
   return mode === 'shared' && lock.mode === 'shared';
 }
@@ -52,7 +53,7 @@ function obstacleOf(lock: LockJson, waiter: WaiterJson): string | null {
     return `is behind a writer, number ${writer.position} in the queue, and may not overtake it`;
   }
   if (!fits(lock, waiter)) {
-    const free = `the semaphore has ${freePermits(lock)} free`;
+    const free = `the semaphore has ${freePermits(lock, waiter)} free${withinOf(lock, waiter)}`;
     if (mode === 'semaphore') return `needs ${counted(permits, 'permit')}, and ${free}`;
     if (lock.mode === 'shared') return 'is a writer, so it waits for the readers; new ones queue';
     return size ? `needs a set of ${size} locks, which are granted together` : null;
@@ -61,6 +62,14 @@ function obstacleOf(lock: LockJson, waiter: WaiterJson): string | null {
   return size ? `could have this lock, but waits for the rest of its set of ${size} locks` : null;
 }
 
-function freePermits({ capacity = 0, permits_taken: taken = 0 }: LockJson): number {
-  return capacity - taken;
+function freePermits(lock: LockJson, { capacity: own = 0 }: WaiterJson): number {
+  const { capacity = 0, permits_taken: taken = 0 } = lock;
+  return taken === 0 ? own : Math.max(0, Math.min(own, capacity) - taken);
+}
+
+/** Names the capacity that counts, if the waiter and the holders have stated different ones. */
+function withinOf({ capacity = 0 }: LockJson, { capacity: own = 0 }: WaiterJson): string {
+  if (own === capacity) return '';
+  if (own < capacity) return ` within the capacity of ${own} that it has asked for`;
+  return `, because a holder or a delay has stated a capacity of ${capacity}, and not ${own}`;
 }

@@ -17,6 +17,7 @@ const STEP = fc.record({
   kind: fc.constantFrom<object>(
     ...[{}, {}, { mode: 'shared' }, { mode: 'shared' }],
     ...[1, 2].map((permits) => ({ mode: 'semaphore', permits, capacity: 3, more_names: [] })),
+    ...[2, 5].map((capacity) => ({ mode: 'semaphore', permits: 1, capacity, more_names: [] })),
   ),
   terms: fc.record({
     wait_ms: fc.constantFrom(0, LONG_MS, LONG_MS),

@@ -69,8 +69,10 @@ export const FEATURES: readonly Scenario[] = [
         scene.acquire(client, { mode: 'semaphore', permits, capacity });
       await take(2);
       await assert.rejects(take(2), BUSY);
-      await assert.rejects(take(1, 4), { code: 'MODE_MISMATCH' });
-      await take(1);
+      await assert.rejects(take(2, 4), BUSY);
+      await assert.rejects(take(1, 2), BUSY);
+      await assert.rejects(scene.acquire(client), { code: 'MODE_MISMATCH' });
+      await take(1, 4);
       assert.equal((await scene.lock()).permitsTaken, 3);
     },
   },

@@ -31,9 +31,10 @@ class Lock {
 
   fits({ mode, permits, capacity }: EventOptions): boolean {
     const others = [...this.claims.values()].map(({ options }) => options);
-    if (others.some((other) => other.mode !== mode || other.capacity !== capacity)) return false;
+    if (others.some((other) => other.mode !== mode)) return false;
     if (mode === Mode.Exclusive) return others.length === 0;
-    return others.reduce((sum, other) => sum + other.permits, permits) <= capacity;
+    const taken = others.reduce((sum, other) => sum + other.permits, permits);
+    return taken <= capacity && others.every((other) => taken <= other.capacity);
   }
 }
 

@@ -32,7 +32,7 @@ function drawMode(caller: Caller): { names: string[]; options: AcquireOptions } 
   const { world } = caller;
   if (world.chance(0.25)) {
     const name = world.chance(0.1) ? caller.sharedLock() : pick(world, SEMAPHORES);
-    const capacity = world.chance(0.05) ? CAPACITY + 1 : CAPACITY;
+    const capacity = world.chance(0.3) ? CAPACITY + 2 : CAPACITY;
     const permits = pick(world, [1, 1, 2, 3, CAPACITY]);
     return { names: [name], options: { mode: 'semaphore', permits, capacity } };
   }

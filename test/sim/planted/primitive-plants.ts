@@ -49,8 +49,14 @@ export const PRIMITIVE_PLANTS: readonly Plant[] = [
   plant(
     'a semaphore gives one permit too many',
     HOLDERS,
-    '+ permits <= (locks.capacity[lock] as number);',
-    '+ permits <= (locks.capacity[lock] as number) + 1;',
+    '+ permits <= least;',
+    '+ permits <= least + 1;',
+  ),
+  plant(
+    'a semaphore forgets the least capacity of its holders',
+    'core/locks/grants/capacities.ts',
+    '(mixed?.least ?? capacity)',
+    'Math.max(taken + permits, capacity)',
   ),
   plant(
     'an ended lease returns only one of its permits',

@@ -226,7 +226,7 @@ const ILLEGAL: readonly (readonly [RegExp, Json[]])[] = [
   [/shared beside exclusive/, stream(['granted', 'a'], ['granted', 'a', READ])],
   [/exclusive beside shared/, stream(['granted', 'a', READ], ['granted', 'a'])],
   [/3 of 5 permits while 3/, stream(['granted', 'a', permits(3)], ['granted', 'a', permits(3)])],
-  [/1 of 9 permits beside/, stream(['granted', 'a', permits(1)], ['granted', 'a', permits(1, 9)])],
+  [/while 5 of 5 are/, stream(['granted', 'a', permits(5)], ['granted', 'a', permits(1, 9)])],
   [/the delay of token 1/, stream(['granted', 'a'], ['ended', 'a', DELAYED], ['granted', 'a'])],
   [
     /permits while 3 are taken/,

@@ -59,6 +59,18 @@ export const PRIMITIVES: readonly (readonly [string, Situation])[] = [
     },
   ],
   [
+    'permits that a holder’s smaller capacity keeps back',
+    {
+      cause: 'held_permits',
+      prepare: (g) => {
+        g.take('p', { ...permits(2), capacity: 2 });
+        g.take('w', { ...permits(1), ...WAIT });
+        return [];
+      },
+      says: /has 0 free, because a holder or a delay has stated a capacity of 2, and not 10/,
+    },
+  ],
+  [
     'my small request behind a large one',
     {
       cause: 'queued',
@@ -204,7 +216,7 @@ export const PRIMITIVES: readonly (readonly [string, Situation])[] = [
         g.take('mine', {});
         return [null, 'mine'];
       },
-      says: /1 of its 10 permits.*only requests with its capacity/i,
+      says: /1 of its 10 permits.*only requests for permits/i,
     },
   ],
 ];

@@ -196,7 +196,13 @@ func (m *machine) expire(c *claim) {
 func (m *machine) fits(c *claim, name string) bool {
 	others := m.on(name, held|delayed)
 	if c.Mode == "semaphore" {
-		return permitsOf(others)+c.Permits <= c.Capacity
+		taken := permitsOf(others) + c.Permits
+		for _, other := range others {
+			if taken > other.Capacity {
+				return false
+			}
+		}
+		return taken <= c.Capacity
 	}
 	return len(others) == 0 || (c.Mode == "shared" && others[0].Mode == "shared")
 }
@@ -227,8 +233,8 @@ func (m *machine) acquire(name string, asked body, s *session) (*claim, refusal)
 	busy := ""
 	for _, name := range c.names {
 		others := m.on(name, waiting|held|delayed)
-		if len(others) > 0 && others[0].Capacity != c.Capacity {
-			return nil, refuse("MODE_MISMATCH", "The lock is in use with another capacity.").
+		if len(others) > 0 && (others[0].Capacity == 0) != (c.Capacity == 0) {
+			return nil, refuse("MODE_MISMATCH", "The lock is in use with another mode.").
 				with("name", name)
 		} else if busy == "" && (len(m.on(name, waiting)) > 0 || !m.fits(c, name)) {
 			busy = name

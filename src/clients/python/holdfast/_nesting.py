@@ -50,14 +50,15 @@ def refuse_own_wait(claims: Claims, names: tuple[str, ...], body: Json) -> None:
     """With an owner, the cluster reports the deadlock. A maximum hold would end it."""
     if not begun():
         return
-    permits = body.get("permits", 0)
+    permits, capacity = body.get("permits", 0), body.get("capacity", 0)
     leases = {each._hold: each for each in _enclosing(claims, names) if "owner" not in body}
     for lease in leases.values():
         if lease.state != "held" or lease._hold.grant["hold_ms_max"]:
             continue
-        if permits and lease._hold.asked.get("capacity") == body["capacity"]:
+        if permits and lease.mode == "semaphore":
             permits += lease._hold.asked.get("permits", 1)
-            if permits > body["capacity"]:
+            capacity = min(capacity, lease._hold.asked.get("capacity", capacity))
+            if permits > capacity:
                 own = f"its own permits of {names[0]!r}"
                 raise SelfDeadlock(f"this thread or task would wait for {own}")
         modes = {lease.mode, body.get("mode", "exclusive")}

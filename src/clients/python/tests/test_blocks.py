@@ -182,6 +182,8 @@ class Reentrancy(NodeTest):
             self.client.acquire("a", capacity=3, wait=None).release()
             with self.assertRaises(holdfast.SelfDeadlock):
                 self.client.acquire("a", capacity=3, permits=2, wait=None)
+            with self.assertRaises(holdfast.SelfDeadlock):
+                self.client.acquire("a", capacity=9, permits=2, wait=None)
         self.client.acquire("a", capacity=1)  # Another thread may release a plain lease.
         self.client.acquire("a", capacity=1, wait=None)
 

@@ -7,6 +7,7 @@ import { DEFAULT_OPTIONS } from '../../../schema/rows/lease-options.js';
 import type { Command } from '../command.js';
 import { answerKnown, refuseField } from '../dedup/requests.js';
 import { storePending, storeResult } from '../dedup/storing.js';
+import { capacityOf, mayJoin } from '../grants/capacities.js';
 import { describeCycle, findCycle } from '../grants/deadlock.js';
 import { expireLockIfDue } from '../grants/hand-over.js';
 import { firstClaim, fits } from '../grants/holders.js';
@@ -109,17 +110,14 @@ function refuseChanged(state: MachineState, command: Command, outcome: Outcome):
   return false;
 }
 
-function refuseMismatch(
-  { acquire, locks }: MachineState,
-  count: number,
-  outcome: Outcome,
-): boolean {
+function refuseMismatch(state: MachineState, count: number, outcome: Outcome): boolean {
+  const { acquire, locks } = state;
   const { capacity } = acquire.options ?? DEFAULT_OPTIONS;
   for (let at = 0; at < count; at += 1) {
     const lock = acquire.locks[at] as number;
-    if (lock === NONE || locks.isIdleAt(lock) || locks.capacity[lock] === capacity) continue;
+    if (lock === NONE || locks.isIdleAt(lock) || mayJoin(state, lock, capacity)) continue;
     outcome.code = OutcomeCode.ModeMismatch;
-    outcome.capacity = locks.capacity[lock] as number;
+    outcome.capacity = capacityOf(state, lock);
     outcome.nameIndex = at;
     return true;
   }
@@ -129,11 +127,11 @@ function refuseMismatch(
 /** The position of the first name that has waiters or no room; -1 for none. */
 function firstBusy(state: MachineState, count: number): number {
   const { acquire, locks } = state;
-  const { mode, permits } = acquire.options ?? DEFAULT_OPTIONS;
+  const { mode, permits, capacity } = acquire.options ?? DEFAULT_OPTIONS;
   for (let at = 0; at < count; at += 1) {
     const lock = acquire.locks[at] as number;
     if (lock === NONE || locks.isIdleAt(lock)) continue;
-    if (locks.waiters[lock] !== 0 || !fits(state, lock, mode, permits)) return at;
+    if (locks.waiters[lock] !== 0 || !fits(state, lock, mode, permits, capacity)) return at;
   }
   return -1;
 }

@@ -4,9 +4,11 @@
  * Holders of permits can block a wait together although none does alone; searchPermits finds that.
  */
 import { linkAt } from '../../../collections/slot-list.js';
+import { CAPACITY_MAX } from '../../../limits.js';
 import { Mode } from '../../../schema/primitives.js';
 import type { LeaseOptions } from '../../../schema/rows/lease-options.js';
 import type { MachineState } from '../machine-state.js';
+import type { ClaimTable } from '../tables/claim-table.js';
 import { NONE } from '../tables/table.js';
 import { leaseDeadline, waitDeadline } from './deadlines.js';
 
@@ -24,16 +26,23 @@ interface Blocked extends Step {
   readonly by: Blocked | null;
 }
 
-/** What blocked owners have taken of a lock, or will be granted, and one of them. */
-interface Taken {
-  readonly mode: number;
-  readonly permits: number;
+type Share = Pick<LeaseOptions, 'mode' | 'permits' | 'capacity'>;
+
+/** What blocked owners have of a lock or will be granted, its least capacity, and one of them. */
+interface Taken extends Share {
   readonly by: Blocked;
 }
 
-function adding(taken: Taken | undefined, mode: number, permits: number, by: Blocked): Taken {
-  if (taken?.mode === Mode.Exclusive) return taken;
-  return { mode, permits: permits + (taken?.permits ?? 0), by };
+function shareOf(claims: ClaimTable, claim: number): Share {
+  const [mode, permits] = [claims.mode[claim] as number, claims.permits[claim] as number];
+  return { mode, permits, capacity: claims.capacity[claim] as number };
+}
+
+function adding(taken: Taken | undefined, { mode, permits, capacity }: Share, by: Blocked): Taken {
+  if (taken === undefined) return { mode, permits, capacity, by };
+  if (taken.mode === Mode.Exclusive) return taken;
+  const least = Math.min(capacity, taken.capacity);
+  return { mode, permits: permits + taken.permits, capacity: least, by };
 }
 
 /**
@@ -56,6 +65,8 @@ export class Dependents {
   private keepers: Dependents | 'endless' | null = null;
   /** The keepers' permits of the lock that is examined, as far as its queue has been visited. */
   private keptPermits = 0;
+  /** The least capacity with which they were taken. */
+  private keptCapacity = 0;
   private readonly owners = new Map<number, Blocked>();
   /** Each blocked set, with the owner to blame in its other queues. */
   private readonly sets = new Map<number, Blocked>();
@@ -132,8 +143,7 @@ export class Dependents {
         this.skipped += 1;
         continue;
       }
-      const [mode, permits] = [leases.mode[lease] as number, leases.permits[lease] as number];
-      this.held.set(lock, adding(this.held.get(lock), mode, permits, blocked));
+      this.held.set(lock, adding(this.held.get(lock), shareOf(leases, lease), blocked));
       this.changed.add(lock);
     }
   }
@@ -148,18 +158,13 @@ export class Dependents {
     for (const lock of locks) this.changed.add(lock);
   }
 
-  private blockerOf(
-    lock: number,
-    taken: Taken | undefined,
-    mode: number,
-    permits: number,
-  ): Blocked | null {
+  private blockerOf(taken: Taken | undefined, { mode, permits, capacity }: Share): Blocked | null {
     if (taken === undefined) return null;
     if (mode !== Mode.Semaphore) {
       return mode === Mode.Shared && taken.mode === Mode.Shared ? null : taken.by;
     }
     const kept = Math.max(taken.permits, this.keptPermits);
-    if (kept + permits > (this.state.locks.capacity[lock] as number)) return taken.by;
+    if (kept + permits > Math.min(capacity, taken.capacity, this.keptCapacity)) return taken.by;
     this.hasSparedPermits = true;
     return null;
   }
@@ -172,19 +177,23 @@ export class Dependents {
     let taken = this.held.get(lock);
     let blocker: Blocked | null = null;
     const endless = keepers === 'endless';
-    this.keptPermits = endless ? Infinity : (keepers?.held.get(lock)?.permits ?? 0);
+    const kept = endless ? undefined : keepers?.held.get(lock);
+    this.keptPermits = endless ? Infinity : (kept?.permits ?? 0);
+    this.keptCapacity = kept?.capacity ?? CAPACITY_MAX;
     for (let row = state.locks.firstWait(lock); ; row = waits.nextInQueue[row] as number) {
-      const own =
-        isWanted && (blocker ?? this.blockerOf(lock, taken, options.mode, options.permits));
+      const own = isWanted && (blocker ?? this.blockerOf(taken, options));
       if ((own && keepers === null) || row === NONE || !this.mayVisit()) return own || null;
       const wait = waits.primaryOf(row);
       if (waitDeadline(state, wait) <= state.now) continue;
-      const [mode, permits] = [waits.mode[wait] as number, waits.permits[wait] as number];
-      blocker ??= this.sets.get(wait) ?? this.blockerOf(lock, taken, mode, permits);
+      const share = shareOf(waits, wait);
+      blocker ??= this.sets.get(wait) ?? this.blockerOf(taken, share);
       const owner = this.owners.get(waits.ownerOf(wait));
-      if (!endless && keepers?.owners.has(waits.ownerOf(wait))) this.keptPermits += permits;
+      if (!endless && keepers?.owners.has(waits.ownerOf(wait))) {
+        this.keptPermits += share.permits;
+        this.keptCapacity = Math.min(this.keptCapacity, share.capacity);
+      }
       if (blocker !== null) this.blockWait(wait, lock, blocker);
-      else if (owner !== undefined) taken = adding(taken, mode, permits, owner);
+      else if (owner !== undefined) taken = adding(taken, share, owner);
     }
   }
 

@@ -51,7 +51,8 @@ function isEligible(state: MachineState, wait: number): boolean {
   return waits.rowsOf(wait).every((row) => {
     const lock = waits.lock[row] as number;
     if (locks.firstWait(lock) !== row || state.reserved.has(lock)) return false;
-    return fits(state, lock, waits.mode[wait] as number, waits.permits[wait] as number);
+    const [mode, permits] = [waits.mode[wait] as number, waits.permits[wait] as number];
+    return fits(state, lock, mode, permits, waits.capacity[wait] as number);
   });
 }
 

@@ -8,6 +8,7 @@ import { Mode } from '../../../schema/primitives.js';
 import type { LeaseOptions } from '../../../schema/rows/lease-options.js';
 import type { MachineState } from '../machine-state.js';
 import { NONE } from '../tables/table.js';
+import { countPermits } from './capacities.js';
 
 /** The primary of the lock's oldest holder, else of its oldest delay, else NONE. */
 export function firstClaim({ locks, leases }: MachineState, lock: number): number {
@@ -22,13 +23,20 @@ export function isExclusivelyTaken(state: MachineState, lock: number): boolean {
 }
 
 /** True if a request may hold the lock beside its holders and delays. Waiters do not count. */
-export function fits(state: MachineState, lock: number, mode: number, permits: number): boolean {
+export function fits(
+  state: MachineState,
+  lock: number,
+  mode: number,
+  permits: number,
+  capacity: number,
+): boolean {
   const { locks, leases } = state;
   const claim = firstClaim(state, lock);
   if (claim === NONE) return true;
   if (mode !== leases.mode[claim] || mode === Mode.Exclusive) return false;
   if (mode === Mode.Shared) return true;
-  return (locks.permitsTaken[lock] as number) + permits <= (locks.capacity[lock] as number);
+  const least = Math.min(capacity, locks.capacity[lock] as number);
+  return (locks.permitsTaken[lock] as number) + permits <= least;
 }
 
 /** The primaries of the lock's holders by token. The one just returned may be ended meanwhile. */
@@ -74,13 +82,13 @@ export function claimLocks(
     return;
   }
   const isDelay = leases.isDelay(lease);
+  const { mode, permits, capacity } = options;
   leases.setOptions(lease, options, lockSlots);
   if (!isDelay) leases.indexToken(lease);
   for (const row of leases.rowsOf(lease)) {
     const lock = leases.lock[row] as number;
-    if (options.capacity !== 0) locks.capacity[lock] = options.capacity;
-    assert(fits(state, lock, options.mode, options.permits), 'I1: a lease fits the other holders');
-    locks.permitsTaken[lock] = (locks.permitsTaken[lock] as number) + options.permits;
+    assert(fits(state, lock, mode, permits, capacity), 'I1: a lease fits the other holders');
+    if (permits !== 0) countPermits(state, lock, permits, capacity);
     appendSlot(...locks.endsOf(isDelay), lock, leases.previousOnLock, leases.nextOnLock, row);
     if (!isDelay) countHolder(state, lock, 1);
   }
@@ -97,7 +105,7 @@ export function unclaimLocks(state: MachineState, lease: number): void {
   const permits = leases.permits[lease] as number;
   for (const row of leases.rowsOf(lease)) {
     const lock = leases.lock[row] as number;
-    locks.permitsTaken[lock] = (locks.permitsTaken[lock] as number) - permits;
+    if (permits !== 0) countPermits(state, lock, -permits, leases.capacity[lease] as number);
     removeSlot(...locks.endsOf(isDelay), lock, leases.previousOnLock, leases.nextOnLock, row);
     if (!isDelay) countHolder(state, lock, -1);
   }

@@ -91,7 +91,6 @@ function linkWithOptions(
     const lock = waits.lock[row] as number;
     waits.place[row] = (waits.place[wait] as number) + at;
     appendToQueue(state, row);
-    if (options.capacity !== 0) locks.capacity[lock] = options.capacity;
     if (options.asksYield) locks.yieldRequests[lock] = (locks.yieldRequests[lock] as number) + 1;
     if (earliest !== wait || lockSlots.length > 1) locks.hasBranches[lock] = 1;
   });

@@ -14,6 +14,7 @@ import {
   type WAITER_ROW,
 } from '../../../schema/rows/lock-rows.js';
 import { BEST_EFFORT } from '../access/policy-rules.js';
+import { capacityOf } from '../grants/capacities.js';
 import { leaseDeadline, waitDeadline } from '../grants/deadlines.js';
 import { delaysOf, firstClaim, holdersOf, holderWithToken } from '../grants/holders.js';
 import type { MachineState } from '../machine-state.js';
@@ -168,7 +169,7 @@ function readUse(
 ): Entries<typeof LOCK_ROW> | null {
   const { locks, leases } = state;
   const claim = firstClaim(state, lock);
-  const capacity = locks.capacity[lock] as number;
+  const capacity = capacityOf(state, lock);
   const isYieldRequested = locks.yieldRequests[lock] !== 0;
   const hasOptions = claim !== NONE && leases.flags[claim] !== 0;
   if (!hasOptions && capacity === 0 && !isYieldRequested) return null;

@@ -5,6 +5,7 @@ import { FEATURE_LEVEL_METADATA_ORDER } from '../../../schema/lock-commands.js';
 import { Mode } from '../../../schema/primitives.js';
 import type { LeaseOptions } from '../../../schema/rows/lease-options.js';
 import { DEFAULT_OPTIONS, OPTION_COLUMNS, setOption } from '../../../schema/rows/lease-options.js';
+import { mayJoin } from '../grants/capacities.js';
 import { leaseDeadline } from '../grants/deadlines.js';
 import { claimLocks, firstClaim, fits } from '../grants/holders.js';
 import { appendToSession } from '../grants/lease-rules.js';
@@ -112,8 +113,9 @@ export class ClaimReader {
     if (!readLeaseTimes(state, slot, input) || !isPosition(sessionRow, sessions.count))
       return false;
     const locks = this.takeLocks(state, lock);
-    const { mode, permits } = options ?? DEFAULT_OPTIONS;
-    if (locks === null || !locks.every((each) => fits(state, each, mode, permits))) return false;
+    const { mode, permits, capacity } = options ?? DEFAULT_OPTIONS;
+    if (locks === null || !locks.every((each) => fits(state, each, mode, permits, capacity)))
+      return false;
     if (isDelay) {
       if (options === null || session !== NONE || !(endedRevision > 0)) return false;
       leases.becomeDelay(slot, leases.deadlineFloor[slot] as number, endedRevision);
@@ -155,7 +157,7 @@ export class ClaimReader {
     for (const lock of all) {
       if (lock >= locks.count || locks.isIdleAt(lock)) return null;
       if (firstClaim(state, lock) === NONE && locks.waiters[lock] === 0) this.locksInUse += 1;
-      else if (locks.capacity[lock] !== capacity) return null;
+      else if (!mayJoin(state, lock, capacity)) return null;
     }
     return all;
   }

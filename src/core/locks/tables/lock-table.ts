@@ -6,6 +6,7 @@ import type { ByteStore } from '../../../collections/byte-store.js';
 import type { RecordHash } from '../../../collections/digest.js';
 import { HashIndex, hashBytes } from '../../../collections/hash-index.js';
 import { NameOrder } from '../../../collections/name-order.js';
+import type { ValueCounts } from '../../../collections/value-counts.js';
 import { CAPACITY_INITIAL, NONE, Table } from './table.js';
 
 const TAG_LOCK = 1;
@@ -29,9 +30,11 @@ export class LockTable extends Table {
   lastDelay = new Int32Array(CAPACITY_INITIAL);
   /** The length of the first list. */
   shares = new Uint32Array(CAPACITY_INITIAL);
-  /** A semaphore's capacity, and the permits of its holders and delays. */
+  /** The least capacity of a semaphore's holders and delays, and their permits. */
   capacity = new Uint32Array(CAPACITY_INITIAL);
   permitsTaken = new Uint32Array(CAPACITY_INITIAL);
+  /** These permits by capacity, for each lock whose holders and delays have more than one. */
+  readonly capacities = new Map<number, ValueCounts>();
   /** Waiters that ask the holders to yield. */
   yieldRequests = new Uint32Array(CAPACITY_INITIAL);
   /**
@@ -123,6 +126,9 @@ export class LockTable extends Table {
     const name = this.name[to] as number;
     this.byName.move(this.keyOf(name), from, to);
     this.order.setSlot(name, to);
+    const capacities = this.capacities.get(from);
+    this.capacities.delete(from);
+    if (capacities !== undefined) this.capacities.set(to, capacities);
     if (this.isIdle[to] === 0) return;
     const [previous, next] = [this.previousIdle[to] as number, this.nextIdle[to] as number];
     if (previous === NONE) this.oldestIdle = to;
@@ -156,7 +162,6 @@ export class LockTable extends Table {
 
   /** Appends the lock to the idle list. */
   becomeIdle(slot: number): void {
-    if (this.capacity[slot] !== 0) this.capacity[slot] = 0;
     this.isIdle[slot] = 1;
     this.previousIdle[slot] = this.newestIdle;
     this.nextIdle[slot] = NONE;

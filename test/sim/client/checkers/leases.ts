@@ -28,9 +28,7 @@ export function checkOneHolder(samples: readonly Sample[], leases: Leases): Verd
     );
     const shares = [...holders.values()];
     const permits = shares.reduce((sum, share) => sum + (share?.permits ?? 0), 0);
-    const areShared = shares.every(
-      (share) => share && share.capacity === shares[0]?.capacity && permits <= share.capacity,
-    );
+    const areShared = shares.every((share) => share && permits <= share.capacity);
     verdict.demand(holders.size <= 1 || areShared, () => {
       return `at ${inMs(atUs)} ${lock} is held by ${[...holders.keys()].join(' and ')}`;
     });

@@ -128,7 +128,7 @@ class Machine:
         others = self.on(name, "held", "delayed")
         if claim.mode == "semaphore":
             taken = sum(each.option("permits") for each in (claim, *others))
-            return taken <= claim.option("capacity")
+            return all(taken <= each.option("capacity") for each in (claim, *others))
         return all(claim.mode == each.mode == "shared" for each in others)
 
     def acquire(self, name: str, asked: Json, session: Session) -> Claim:
@@ -139,8 +139,8 @@ class Machine:
         claim = Claim(asked, names, session, ttl_ms, self.now + wait_ms, asked.get("metadata"))
         for other in self.claims:
             common = [each for each in names if each in other.names]
-            if common and (capacity := other.option("capacity")) != claim.option("capacity"):
-                message = "The lock is in use with another capacity."
+            if common and (other.mode == "semaphore") != (claim.mode == "semaphore"):
+                message, capacity = "The lock is in use with another mode.", other.option("capacity")
                 raise Refusal("MODE_MISMATCH", message, name=common[0], capacity=capacity)
         busy = [each for each in names if self.on(each, "waiting") or not self._fits(claim, each)]
         if busy and not wait_ms:
