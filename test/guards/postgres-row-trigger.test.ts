@@ -119,6 +119,50 @@ t.test('names and columns may be odd, and a wrong trigger refuses every write', 
   }
 });
 
+/** A type, a key as the lock's name has it, and a setting that changes that text. */
+const FORMATS = [
+  ['timestamptz', '2030-01-02 03:04:05+00', "TimeZone = 'Asia/Tokyo'"],
+  ['date', '2030-01-02', 'DateStyle = German'],
+  ['date[]', '{2030-01-02}', 'DateStyle = German'],
+  ['interval', '1 day', 'IntervalStyle = iso_8601'],
+  ['float8', '0.30000000000000004', 'extra_float_digits = 0'],
+  ['bytea', '\\x41', 'bytea_output = escape'],
+] as const;
+const keyed = (type: string, key: string) => `DROP TABLE IF EXISTS keyed;
+  CREATE TABLE keyed AS SELECT '${key}'::${type} AS id;
+  ${TRIGGER.replace('ON accounts', 'ON keyed')}`;
+const GUARD_BY_SESSION = "SELECT holdfast.guard('accounts/' || id::text, 1) FROM keyed";
+const TOUCH = 'UPDATE keyed SET id = id';
+
+t.test('a row has one lock, whatever the settings of the session are', async (t) => {
+  const { commit } = await open(t, server.port, 'postgres');
+  for (const [type, key, setting] of FORMATS) {
+    await owner.query(`${keyed(type, key)}; ${readPage(SCRIPT)}`);
+    t.equal(await commit(`SET LOCAL ${setting}`, GUARD_BY_SESSION, TOUCH), 'HF002', type);
+    t.equal(await commit(`SET LOCAL ${setting}`, writer(key), TOUCH), 'ok', type);
+  }
+});
+
+testWithOldBuild(t, 'a migration changes no name that a trigger already derives', async (t) => {
+  const { commit } = await open(t, server.port, 'postgres');
+  const released = `DROP SCHEMA holdfast CASCADE; ${fileAt(LAST_RELEASE_COMMIT, SCRIPT)}`;
+  const isWeak = async () => /keyed .*pin_key_format/.test((await guard.weaknesses()).join());
+  for (const [type, key, setting] of FORMATS) {
+    const write = () => commit(`SET LOCAL ${setting}`, GUARD_BY_SESSION, TOUCH);
+    await owner.query(`${released}; ${keyed(type, key)}`);
+    await guard.migrate();
+    t.strictSame([await write(), await isWeak()], ['ok', true], type);
+    await owner.query('SELECT holdfast.pin_key_format()');
+    t.strictSame([await write(), await isWeak()], ['HF002', false], type);
+  }
+  const [[type, key, setting]] = FORMATS;
+  await owner.query(`${released}; ${TRIGGER}`);
+  await guard.migrate();
+  await owner.query(keyed(type, key));
+  const result = await commit(`SET LOCAL ${setting}`, GUARD_BY_SESSION, TOUCH);
+  t.equal(result, 'HF002', 'a trigger with an integer key does not keep the former names');
+});
+
 t.test("through PgBouncer's transaction mode, no check outlives its transaction", async (t) => {
   const [port = 0] = await reservePorts(1);
   const settings = `[databases]\npostgres = host=127.0.0.1 port=${server.port} user=app

@@ -158,7 +158,11 @@ const WEAK: readonly (readonly [string, RegExp, string, string?])[] = [
     'SET LOCAL session_replication_role = replica; INSERT INTO a VALUES (1)',
   ],
   [`${TABLE}; ALTER TABLE a RENAME id TO key`, /names no column/, 'ALTER TABLE a RENAME key TO id'],
-  [keyed('timestamptz'), /two locks/, 'ALTER TABLE a ALTER id TYPE text'],
+  [
+    `${keyed('timestamptz')}; ALTER FUNCTION holdfast.require_row RESET ALL`,
+    /one row can have two locks/,
+    'SELECT holdfast.pin_key_format()',
+  ],
   [keyed('numeric'), /two locks/, 'ALTER TABLE a ALTER id TYPE numeric(20, 0)'],
   [
     `CREATE DOMAIN ratio AS float8; ${keyed('ratio')}`,

@@ -459,6 +459,12 @@ BEGIN
   END IF;
 END $$;
 
+-- CREATE OR REPLACE drops a function's settings, so the end of this script must restore them.
+DO $do$ BEGIN
+  PERFORM set_config('holdfast.was_pinned', 'on', true) FROM pg_proc
+    WHERE oid = to_regproc('holdfast.require_row') AND proconfig IS NOT NULL;
+END $do$;
+
 -- As a trigger it requires the lock whose name is a prefix followed by the value of a column:
 --     CREATE TRIGGER guarded AFTER INSERT OR UPDATE OR DELETE ON accounts
 --     FOR EACH ROW EXECUTE FUNCTION holdfast.require_row('accounts/', 'id');
@@ -483,5 +489,30 @@ BEGIN
   RETURN NEW;
 END $$;
 GRANT EXECUTE ON FUNCTION holdfast.require, holdfast.require_row TO PUBLIC;
+
+-- Makes require_row print a key alike in every session. Otherwise sessions in two time zones could
+-- write one row under two locks.
+CREATE OR REPLACE FUNCTION holdfast.pin_key_format() RETURNS void LANGUAGE sql AS $$
+  ALTER FUNCTION holdfast.require_row() SET TimeZone = 'UTC' SET DateStyle = 'ISO'
+    SET IntervalStyle = 'postgres' SET extra_float_digits = 1 SET bytea_output = 'hex'
+    SET lc_monetary = 'C';
+$$;
+-- It runs with the privileges of its caller, so it succeeds only for the owner.
+GRANT EXECUTE ON FUNCTION holdfast.pin_key_format TO PUBLIC;
+
+-- If that could change a name which programs already use, it is left to the owner, and the guard's
+-- weaknesses() reports the table. Each argument of a trigger ends with a zero byte.
+DO $do$ BEGIN
+  IF current_setting('holdfast.was_pinned', true) = 'on' OR NOT EXISTS (
+    SELECT FROM pg_trigger JOIN pg_attribute ON attrelid = tgrelid
+      JOIN pg_type y ON y.oid = atttypid
+    WHERE tgfoid = 'holdfast.require_row'::regproc
+      AND substring(tgargs FROM position(decode('00', 'hex') IN tgargs) + 1)
+        = convert_to(attname::text, getdatabaseencoding()) || decode('00', 'hex')
+      AND typoutput::text ~ '^(date|timestamp|interval|float|cash|bytea|array|(multi)?range|record)'
+  ) THEN
+    PERFORM holdfast.pin_key_format();
+  END IF;
+END $do$;
 
 COMMIT;

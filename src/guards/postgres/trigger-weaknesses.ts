@@ -10,12 +10,12 @@ import type { Queries } from './connection.js';
  * 16 and 32 for INSERT, DELETE, UPDATE and TRUNCATE. Each argument ends with a zero byte.
  */
 const TRIGGERS = `WITH guarded AS (
-    SELECT t.oid, tgrelid, tgname, tgfoid, tgtype, tgenabled, tgargs, proname
+    SELECT t.oid, tgrelid, tgname, tgfoid, tgtype, tgenabled, tgargs, proname, proconfig
     FROM pg_trigger t JOIN pg_proc p ON p.oid = tgfoid JOIN pg_namespace n ON n.oid = pronamespace
     WHERE nspname = 'holdfast' AND proname IN ('require_guard', 'require_exclusive', 'require_row')
   ), keyed AS (
     SELECT tgrelid, attname, coalesce(nullif(typbasetype, 0), atttypid) AS type,
-      greatest(atttypmod, typtypmod) AS modifier
+      greatest(atttypmod, typtypmod) AS modifier, typoutput, proconfig
     FROM guarded g LEFT JOIN pg_attribute ON attrelid = tgrelid AND NOT attisdropped
       AND substring(tgargs FROM position(decode('00', 'hex') IN tgargs) + 1)
         = convert_to(attname::text, getdatabaseencoding()) || decode('00', 'hex')
@@ -62,9 +62,16 @@ const CHECKS: readonly (readonly [tables: string, weakness: string])[] = [
     'names no column of the table, so every write fails; create it again with the present name',
   ],
   [
-    `keyed WHERE type = ANY ('{timestamptz,interval,float4,float8,money}'::regtype[]::oid[])
+    // For the same types, marks.sql does not pin the format by itself.
+    `keyed WHERE proconfig IS NULL AND typoutput::text
+      ~ '^(date|timestamp|interval|float|cash|bytea|array|(multi)?range|record)'`,
+    "has a key whose text depends on the session's settings, so one row can have two locks; " +
+      'name the locks in UTC and the default formats, and run SELECT holdfast.pin_key_format()',
+  ],
+  [
+    `keyed WHERE type = ANY ('{interval,float4,float8}'::regtype[]::oid[])
       OR type = 'numeric'::regtype AND modifier < 0`,
-    'has a key whose text depends on the session or the scale, so one key can have two locks; ' +
+    'has a key whose equal values can differ as text, so one key can have two locks; ' +
       'use a column of an integer type, text or uuid',
   ],
   [
