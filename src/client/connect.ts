@@ -133,7 +133,7 @@ function needsOf(value: ConnectOptions['needs']): 'leader' | 'node' {
 /** True when OpenTelemetry's environment variables enable traces. */
 export function asksForTraces(environment: Readonly<Record<string, string | undefined>>): boolean {
   if (environment['OTEL_SDK_DISABLED']?.toLowerCase() === 'true') return false;
-  const exporter = environment['OTEL_TRACES_EXPORTER'] ?? '';
+  const exporter = environment['OTEL_TRACES_EXPORTER']?.trim().toLowerCase() ?? '';
   if (exporter !== '') return exporter !== 'none';
   const { OTEL_EXPORTER_OTLP_TRACES_ENDPOINT: traces, OTEL_EXPORTER_OTLP_ENDPOINT: all } =
     environment;

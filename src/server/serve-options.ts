@@ -93,6 +93,8 @@ export interface ServeOptions extends NodeAddresses {
   readonly usesWriteAheadTail: boolean;
   /** The full OTLP/HTTP URL for spans; null disables tracing. */
   readonly spansUrl: string | null;
+  /** The share of the traces whose spans are sent, from 0 to 1. */
+  readonly spansRatio: number;
   /** Why the OpenTelemetry variables are ignored; absent when they are not. */
   readonly spansWarning?: string;
   /** True when the end of standard input ends the node (a supervisor holds the other end). */

@@ -149,11 +149,12 @@ async function openNodeLog(options: ServeOptions, logger: Logger): Promise<Opene
 
 /** Null without a collector; the OpenTelemetry SDK is then not loaded. */
 async function openSpans(
-  { spansUrl: url, nodeId }: ServeOptions,
+  { spansUrl: url, spansRatio: ratio, nodeId }: ServeOptions,
   { clusterId }: BootstrapRecord,
   logger: Logger,
 ): Promise<SpanExport | null> {
   if (url === null) return null;
   const { SpanExport: Export } = await import('./tracing/span-export.js');
-  return new Export({ url, nodeId, clusterId: hexOf(clusterId), version: readVersion(), logger });
+  const version = readVersion();
+  return new Export({ url, ratio, nodeId, clusterId: hexOf(clusterId), version, logger });
 }

@@ -5,6 +5,7 @@
  */
 
 import { randomBytes } from 'node:crypto';
+import { DiagLogLevel, diag, ROOT_CONTEXT } from '@opentelemetry/api';
 import { OTLPTraceExporter } from '@opentelemetry/exporter-trace-otlp-http';
 import {
   detectResources,
@@ -12,7 +13,13 @@ import {
   type Resource,
   resourceFromAttributes,
 } from '@opentelemetry/resources';
-import { BatchSpanProcessor, type ReadableSpan, type SpanExporter } from '@opentelemetry/sdk-trace';
+import {
+  BatchSpanProcessor,
+  type ReadableSpan,
+  SamplingDecision,
+  type SpanExporter,
+  TraceIdRatioBasedSampler,
+} from '@opentelemetry/sdk-trace';
 import { MS_PER_S } from '../../collections/units.js';
 import type { Logger } from '../../observe/logger.js';
 import { COMMAND_ROWS } from '../../schema/commands.js';
@@ -45,13 +52,15 @@ export interface SpanCounts {
   readonly failed: number;
   /** The queue was full. */
   readonly dropped: number;
-  /** The last request to the collector failed. */
+  /** The collector did not accept all spans of the last request. */
   readonly isFailing: boolean;
 }
 
 export interface SpanExportOptions {
   /** The full URL, such as `http://127.0.0.1:4318/v1/traces`. */
   readonly url: string;
+  /** The share of the traces whose spans are sent, from 0 to 1. */
+  readonly ratio: number;
   readonly nodeId: number;
   readonly clusterId: string;
   readonly version: string;
@@ -78,10 +87,23 @@ function outcomeName(code: number): string {
   return code < 0 ? HUNG_UP : codeName(code);
 }
 
+/** The exporter tells only its log of a partial success, just before it reports a full one. */
+let partialSuccess: { rejectedSpans?: unknown; errorMessage?: unknown } = {};
+
+function listenForPartialSuccess(): void {
+  const warn = (message: string, body: unknown): void => {
+    if (message.includes('Partial Success')) partialSuccess = JSON.parse(String(body));
+  };
+  const ignore = (): void => undefined;
+  const logger = { warn, error: ignore, info: ignore, debug: ignore, verbose: ignore };
+  diag.setLogger(logger, { logLevel: DiagLogLevel.WARN, suppressOverrideMessage: true });
+}
+
 export class SpanExport implements TraceSink {
   private readonly resource: Resource;
   private readonly exporter: OTLPTraceExporter;
   private readonly processor: BatchSpanProcessor;
+  private readonly sampler: TraceIdRatioBasedSampler;
   private made = 0;
   /** Wall clock in ms at which the monotonic one was 0. */
   private epochMs = 0;
@@ -99,10 +121,16 @@ export class SpanExport implements TraceSink {
       'holdfast.cluster_id': clusterId,
     }).merge(detectResources({ detectors: [envDetector] }));
     this.exporter = new OTLPTraceExporter({ url });
+    this.sampler = new TraceIdRatioBasedSampler(options.ratio);
+    listenForPartialSuccess();
     const counting: SpanExporter = {
       export: (spans, done) => {
         this.exporter.export(spans, (result) => {
-          this.onSent(spans.length, result.code === EXPORT_OK, result.error);
+          const { rejectedSpans, errorMessage } = partialSuccess;
+          partialSuccess = {};
+          const rejected = result.code === EXPORT_OK ? Number(rejectedSpans) : spans.length;
+          const failed = rejected >= 1 ? Math.min(Math.floor(rejected), spans.length) : 0;
+          this.onSent(spans.length - failed, failed, result.error?.message ?? errorMessage);
           done(result);
         });
       },
@@ -168,13 +196,16 @@ export class SpanExport implements TraceSink {
     toMs: number,
     attributes: Attributes,
   ): void {
+    const traceId = request.traceId.toString('hex');
+    const { decision } = this.sampler.shouldSample(ROOT_CONTEXT, traceId);
+    // The sampler refuses a few ids even at a ratio of 1.
+    if (decision === SamplingDecision.NOT_RECORD && this.options.ratio < 1) return;
     if (this.made - this.sent - this.failed >= SPANS_WAITING_MAX) {
       this.dropped += 1;
       return;
     }
     this.made += 1;
     const { epochMs } = this;
-    const traceId = request.traceId.toString('hex');
     const code = attributes['holdfast.code'] ?? 'OK';
     const context = { traceId, spanId: id.toString('hex'), traceFlags: SAMPLED };
     const span: ReadableSpan = {
@@ -201,9 +232,10 @@ export class SpanExport implements TraceSink {
     this.processor.onEnd(span);
   }
 
-  private onSent(count: number, isTaken: boolean, error: Error | undefined): void {
-    if (isTaken) this.sent += count;
-    else this.failed += count;
+  private onSent(sent: number, failed: number, reason: unknown = ''): void {
+    this.sent += sent;
+    this.failed += failed;
+    const isTaken = failed === 0;
     if (isTaken === !this.isFailing) return;
     this.isFailing = !isTaken;
     const { logger } = this.options;
@@ -211,6 +243,6 @@ export class SpanExport implements TraceSink {
     const { origin, pathname } = new URL(this.options.url);
     const url = origin + pathname;
     if (isTaken) logger.info({ url }, 'the collector takes spans again');
-    else logger.warn({ url, reason: error?.message ?? '' }, 'the collector does not take spans');
+    else logger.warn({ url, reason }, 'the collector does not take spans');
   }
 }

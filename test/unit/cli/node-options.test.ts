@@ -145,6 +145,12 @@ t.test('spans go where the option says, else where OpenTelemetry does, else nowh
     [{ otlpEndpoint: 'http://a', environment: { [all]: 'http://c' } }, 'http://a/v1/traces'],
     [{ environment: { [all]: 'http://c', OTEL_SDK_DISABLED: 'true' } }, null],
     [{ environment: { [all]: 'http://c', OTEL_TRACES_EXPORTER: 'none' } }, null],
+    [{ environment: { [all]: 'http://c', OTEL_TRACES_EXPORTER: 'NONE' } }, null],
+    [{ environment: { [all]: 'http://c', OTEL_TRACES_EXPORTER: 'console' } }, null],
+    [
+      { environment: { [traces]: 'http://c/', OTEL_TRACES_EXPORTER: 'console, OTLP' } },
+      'http://c/',
+    ],
     [
       { otlpEndpoint: 'http://a', environment: { OTEL_SDK_DISABLED: 'true' } },
       'http://a/v1/traces',
@@ -152,6 +158,24 @@ t.test('spans go where the option says, else where OpenTelemetry does, else nowh
   ];
   for (const [words, url] of cases) {
     t.equal(parseServeOptions({ ...COMPLETE, ...words }).spansUrl, url, JSON.stringify(words));
+  }
+});
+
+t.test("OpenTelemetry's sampler gives the share of the traces that are sent", async (t) => {
+  for (const [sampler, argument, ratio] of [
+    ['ALWAYS_OFF', '', 0],
+    ['traceidratio', '0.25', 0.25],
+    ['traceidratio', '0', 0],
+    ['traceidratio', '', 1],
+    ['traceidratio', '-1', 1],
+    ['traceidratio', 'half', 1],
+    ['parentbased_always_off', '', 1],
+    ['parentbased_traceidratio', '0.25', 1],
+    ['', '0.25', 1],
+  ] as const) {
+    const environment = { OTEL_TRACES_SAMPLER: sampler, OTEL_TRACES_SAMPLER_ARG: argument };
+    const { spansRatio } = parseServeOptions({ ...COMPLETE, environment });
+    t.equal(spansRatio, ratio, `${sampler} ${argument}`);
   }
 });
 

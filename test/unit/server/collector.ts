@@ -75,6 +75,7 @@ export class Collector {
   readonly paths: string[] = [];
   /** What it answers with. */
   status = 200;
+  answer: object = {};
   private released = Promise.resolve();
 
   private constructor(private readonly server: Server) {
@@ -87,7 +88,8 @@ export class Collector {
         if (this.status === 200) {
           this.spans.push(...spansIn(JSON.parse(Buffer.concat(parts).toString()) as RawBody));
         }
-        response.writeHead(this.status, { 'content-type': 'application/json' }).end('{}');
+        response.writeHead(this.status, { 'content-type': 'application/json' });
+        response.end(JSON.stringify(this.answer));
       });
     });
   }

@@ -15,10 +15,10 @@ import { Collector } from './collector.js';
 
 const TRACE_ID = '0af7651916cd43dd8448eb211c80319c';
 
-function exportTo(t: Test, url: string, lines: string[] = []): SpanExport {
+function exportTo(t: Test, url: string, lines: string[] = [], ratio = 1): SpanExport {
   useVirtualTime(t);
   const logger = createLogger('info', {}, { write: (line) => lines.push(line) });
-  return new SpanExport({ url, nodeId: 3, clusterId: 'ab', version: '1.2.3', logger });
+  return new SpanExport({ url, ratio, nodeId: 3, clusterId: 'ab', version: '1.2.3', logger });
 }
 
 /** Lets the batch delay of 1 s pass, and waits for the collector's answer. */
@@ -129,6 +129,43 @@ t.test('a failing collector loses spans, and is logged once and on recovery', as
   t.equal(spans.counts.isFailing, false);
   t.equal(lines.filter((line) => line.includes('does not take spans')).length, 1);
   t.equal(lines.filter((line) => line.includes('takes spans again')).length, 1);
+});
+
+t.test('spans that the collector rejects in a partial success count as failed', async (t) => {
+  const collector = await Collector.open(t);
+  const lines: string[] = [];
+  const spans = exportTo(t, `${collector.url}/v1/traces`, lines);
+  t.teardown(() => spans.close());
+  for (const [partialSuccess, sent, failed, isFailing] of [
+    [{ rejectedSpans: '2', errorMessage: 'too old' }, 1, 2, true],
+    [{ rejectedSpans: 99 }, 1, 5, true],
+    [{ errorMessage: 'only a hint' }, 4, 5, false],
+    [{ rejectedSpans: -1 }, 7, 5, false],
+    [undefined, 10, 5, false],
+  ] as const) {
+    collector.answer = { partialSuccess };
+    spans.onAnswered(requestOf(ErrorCode.Ok));
+    await sendUntil(
+      t,
+      'the answer',
+      () => spans.counts.sent + spans.counts.failed >= sent + failed,
+    );
+    t.strictSame(spans.counts, { sent, failed, dropped: 0, isFailing });
+  }
+  t.match(lines[0], /too old.*does not take spans/);
+});
+
+t.test('a ratio keeps or drops all spans of a trace, by its id', async (t) => {
+  const collector = await Collector.open(t);
+  const spans = exportTo(t, `${collector.url}/v1/traces`, [], 0.5);
+  const [low, high] = ['1'.padStart(32, '0'), 'f'.repeat(8).padStart(32, '0')];
+  for (const id of [low, high]) {
+    const request = requestOf(ErrorCode.Ok, { traceId: Buffer.from(id, 'hex') });
+    spans.onAnswered(request);
+    spans.onWaited(request);
+  }
+  await spans.close();
+  t.strictSame([collector.of(low).length, collector.of(high).length], [4, 0]);
 });
 
 t.test('the span queue is bounded, and closing does not wait for a hung collector', async (t) => {
