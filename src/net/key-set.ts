@@ -5,6 +5,8 @@ const KEYS_MAX = 64;
 const RSA_BITS_MIN = 2_048;
 const RSA_BITS_MAX = 8_192;
 const CURVES: readonly unknown[] = ['P-256', 'P-384', 'P-521', 'Ed25519'];
+/** Two names of one algorithm (RFC 9864), which is the only one that an Ed25519 key has. */
+const EDWARDS_NAMES: readonly unknown[] = ['EdDSA', 'Ed25519'];
 /** A SPIFFE trust bundle marks keys for tokens as `jwt-svid`, and those of CAs as `x509-svid`. */
 const USES: readonly unknown[] = ['sig', 'jwt-svid'];
 
@@ -26,12 +28,13 @@ function publicKeyOf(given: JsonWebKey): PublicKey | [] {
     const bare = key.export({ format: 'jwk' });
     const bits = key.asymmetricKeyDetails?.modulusLength ?? 0;
     if (!CURVES.includes(bare.crv) && (bits < RSA_BITS_MIN || bits > RSA_BITS_MAX)) return [];
+    const isImplied = bare.crv === 'Ed25519' && EDWARDS_NAMES.includes(alg);
     return {
       fingerprint: createHash('sha256').update(JSON.stringify(bare)).digest('base64'),
       jwk: {
         ...bare,
         ...(typeof kid === 'string' && { kid }),
-        ...(typeof alg === 'string' && { alg }),
+        ...(typeof alg === 'string' && !isImplied && { alg }),
       },
     };
   } catch {

@@ -39,6 +39,18 @@ t.test('each family of algorithms is verified, once for a token', async (t) => {
   }
 });
 
+t.test('EdDSA and Ed25519 name one algorithm, and any other name limits a key', async (t) => {
+  const own = new TestIssuer('EdDSA');
+  for (const [ofKey, ofToken, verdict] of [
+    ['EdDSA', 'Ed25519', 'job'],
+    ['Ed25519', 'EdDSA', 'job'],
+    ['ES256', 'EdDSA', 'signature'],
+  ] as const) {
+    const check = verifierOf({ jwks: JSON.stringify({ keys: [{ ...own.jwk, alg: ofKey }] }) });
+    t.equal(await verdictOf(check(own.token('job', {}, { alg: ofToken }))), verdict, ofKey);
+  }
+});
+
 t.test('these tokens are refused without a signature check', async (t) => {
   const check = verifierOf(issuer);
   const refused = {
