@@ -267,7 +267,9 @@ function exitCodeOfEnd(run: LockRun, end: CommandEnd, holdMsReached: number): nu
 function failedStart(run: LockRun, code: string, message: string): number {
   const { command } = run;
   if (code === 'ENOENT' || command === '') {
-    const why = command.includes('/') ? 'no such file, or no interpreter' : 'not found in PATH';
+    const why = command.includes('/')
+      ? 'no such file, or no interpreter (check its #! line, also for a Windows line end)'
+      : 'not found in PATH';
     const hint = run.args.includes('--') ? '. If it is a second lock, put --and before it' : '';
     run.fail('COMMAND_NOT_FOUND', `cannot start ${command}: ${why}${hint}`);
     return ExitCode.NotFound;

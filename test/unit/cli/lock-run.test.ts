@@ -154,7 +154,11 @@ t.test(
     t.equal(lease.released, 3);
     t.same(failed, [
       ['COMMAND_NOT_FOUND', 'cannot start no-such-command: not found in PATH'],
-      ['COMMAND_NOT_FOUND', 'cannot start /nowhere/at/all: no such file, or no interpreter'],
+      [
+        'COMMAND_NOT_FOUND',
+        'cannot start /nowhere/at/all: no such file, or no interpreter ' +
+          '(check its #! line, also for a Windows line end)',
+      ],
       ['COMMAND_NOT_STARTED', `cannot start ${plain}: it is not executable`],
     ]);
   },
