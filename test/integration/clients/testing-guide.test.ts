@@ -9,17 +9,18 @@ import { GO_ENVIRONMENT } from './go-environment.js';
 
 const directory = scratchDirectory(t);
 
-function save(language: string, file: string): void {
+function save(language: string, ...files: string[]): void {
   const blocks = codeBlocks(readPage('docs/guide/testing.md'));
-  const { text } = blocks.find((block) => block.language === language)!;
-  fs.writeFileSync(path.join(directory, file), text);
+  for (const [at, { text }] of blocks.filter((block) => block.language === language).entries()) {
+    fs.writeFileSync(path.join(directory, files[at]!), text);
+  }
 }
 
 t.test('Python', async (t) => {
-  save('python', 'test_invoices.py');
+  save('python', 'test_invoices.py', 'tasks.py', 'test_tasks.py');
   const environment = { PYTHONPATH: projectFile('src/clients/python') };
   const output = await run(directory, ['sh', '-c', 'python3 -B -m unittest 2>&1'], environment);
-  t.match(output, /^Ran 3 tests.*^OK$/ms);
+  t.match(output, /^Ran 6 tests.*^OK$/ms);
 });
 
 t.test('Go', async (t) => {
