@@ -1,38 +1,54 @@
 /** Counts how often each number is present, and knows the least of them. */
 import { assert } from './assert.js';
 
+interface Item {
+  readonly value: number;
+  count: number;
+  position: number;
+}
+
 export class ValueCounts {
-  private readonly counts = new Map<number, number>();
-  /** The distinct values, the least last. */
-  private readonly values: number[] = [];
+  private readonly items = new Map<number, Item>();
+  /** A binary heap, with the least value first. */
+  private readonly heap: Item[] = [];
 
   get distinct(): number {
-    return this.values.length;
+    return this.heap.length;
   }
 
   /** Infinity if there is none. */
   get least(): number {
-    return this.values.at(-1) ?? Number.POSITIVE_INFINITY;
+    return this.heap[0]?.value ?? Number.POSITIVE_INFINITY;
   }
 
   /** A negative `change` removes the value so many times. */
   add(value: number, change: number): void {
-    const before = this.counts.get(value) ?? 0;
-    const after = before + change;
-    assert(change !== 0 && after >= 0, 'only a value that is present is removed');
-    if (after > 0) this.counts.set(value, after);
-    else this.counts.delete(value);
-    if (before === 0) this.values.splice(this.positionOf(value), 0, value);
-    else if (after === 0) this.values.splice(this.positionOf(value), 1);
+    const { items, heap } = this;
+    const item = items.get(value) ?? { value, count: 0, position: heap.length };
+    item.count += change;
+    assert(change !== 0 && item.count >= 0, 'only a value that is present is removed');
+    if (item.count === change) {
+      items.set(value, item);
+      this.settle(item, item.position);
+    } else if (item.count === 0) {
+      items.delete(value);
+      const last = heap.pop() as Item;
+      if (last !== item) this.settle(last, item.position);
+    }
   }
 
-  private positionOf(value: number): number {
-    let [low, high] = [0, this.values.length];
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      if ((this.values[middle] as number) > value) low = middle + 1;
-      else high = middle;
+  /** Puts the item into the hole at `position`, and moves it up or down to its place. */
+  private settle(item: Item, position: number): void {
+    const { heap } = this;
+    for (item.position = position; ; ) {
+      const at = item.position;
+      const [parent, left, right] = [heap[(at - 1) >> 1], heap[2 * at + 1], heap[2 * at + 2]];
+      const child = right !== undefined && right.value < (left as Item).value ? right : left;
+      const lower = child !== undefined && child.value < item.value ? child : undefined;
+      const other = parent !== undefined && parent.value > item.value ? parent : lower;
+      heap[at] = other ?? item;
+      if (other === undefined) return;
+      [item.position, other.position] = [other.position, at];
     }
-    return low;
   }
 }

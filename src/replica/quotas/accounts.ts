@@ -12,6 +12,7 @@ import { ANONYMOUS } from '../../schema/verbs.js';
 import { Account, NO_QUOTA } from '../connections/account.js';
 import type { Connection } from '../connections/connection.js';
 import { InFlight } from '../connections/in-flight.js';
+import type { NamedAcquires } from './named-acquires.js';
 import { ConnectionReserve } from './operator-reserve.js';
 import { RateBuckets } from './rate-buckets.js';
 import { ResultPace } from './result-pace.js';
@@ -32,7 +33,7 @@ export class Accounts {
   /** The operations in flight of all callers together. */
   readonly inFlight = new InFlight();
   /** Acquires in flight are counted by lock name, but only where a quota bounds waits. */
-  readonly acquires = new Map<string, InFlight>();
+  readonly acquires = new Map<string, NamedAcquires>();
   /** Maps a session's slot to the log index of a request that was admitted to free a result. */
   readonly freeing = new Map<number, number>();
   /** Maps a lease or session to the log index of a request that was admitted to end it. */

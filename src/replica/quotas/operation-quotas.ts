@@ -28,12 +28,13 @@ import { Mode } from '../../schema/primitives.js';
 import { SESSION_RESULTS_DEFAULT } from '../../schema/settings.js';
 import { type Account, NO_QUOTA } from '../connections/account.js';
 import type { Connection } from '../connections/connection.js';
-import { InFlight, Tally } from '../connections/in-flight.js';
+import { Tally } from '../connections/in-flight.js';
 import { replyRefusal } from '../connections/replies.js';
 import { LIGHT_SESSION_RESULTS_MAX } from '../limits.js';
 import { type Excess, type QuotaContext, settledIndex } from './context.js';
 import { overDisabledShare } from './disabled-share.js';
 import { bytesAddedBy, overMemory, overResultBytes } from './memory-bound.js';
+import { NamedAcquires, type Terms } from './named-acquires.js';
 import { chargeRequest, replyLimit } from './node-quotas.js';
 import { mayBeCostly, overWork, tallyWork } from './operation-work.js';
 import { isOperating } from './operator-reserve.js';
@@ -145,8 +146,9 @@ export function countByName(state: QuotaContext): void {
   const { command, raft } = state;
   for (let at = 0; at < command.nameCount; at += 1) {
     const name = nameOf(command, at);
-    const acquires = state.accounts.acquires.get(name) ?? new InFlight();
+    const acquires = state.accounts.acquires.get(name) ?? new NamedAcquires();
     state.accounts.acquires.set(name, acquires);
+    acquires.noteTerms(command, raft.lastIndex + 1, settledIndex(state));
     acquires.add(raft.lastIndex + 1, ACQUIRES);
   }
 }
@@ -185,7 +187,7 @@ export function boundsWaits(state: QuotaContext, { accounts }: Connection): bool
 }
 
 /** Returns how many more acquires like this one the lock would grant at once. */
-function roomIn(lock: LockReading | null, { mode, permits, capacity }: Command): number {
+function roomIn(lock: LockReading | null, { mode, permits, capacity }: Terms): number {
   if (lock !== null && lock.waiters > 0) return 0;
   if (mode === Mode.Semaphore) {
     const least = Math.min(capacity, lock?.use?.capacity || capacity);
@@ -203,7 +205,8 @@ export function waitersAhead(state: QuotaContext, command: Command): number[] {
     const lock = state.machine.get(bytes, command.nameOffsetAt(at), command.nameBytesAt(at), 0);
     const acquires = state.accounts.acquires.get(nameOf(command, at));
     acquires?.settle(settledIndex(state));
-    return (lock?.waiters ?? 0) + (acquires?.count(Tally.Acquires) ?? 0) - roomIn(lock, command);
+    const terms = acquires?.strictestWith(command, settledIndex(state)) ?? command;
+    return (lock?.waiters ?? 0) + (acquires?.count(Tally.Acquires) ?? 0) - roomIn(lock, terms);
   });
 }
 

@@ -68,8 +68,10 @@ function freePermits(lock: LockJson, { capacity: own = 0 }: WaiterJson): number 
 }
 
 /** Names the capacity that counts, if the waiter and the holders have stated different ones. */
-function withinOf({ capacity = 0 }: LockJson, { capacity: own = 0 }: WaiterJson): string {
+function withinOf(lock: LockJson, { capacity: own = 0, permits = 0 }: WaiterJson): string {
+  const { capacity = 0, permits_taken: taken = 0 } = lock;
   if (own === capacity) return '';
+  if (own > capacity && taken + permits > own) return '';
   if (own < capacity) return ` within the capacity of ${own} that it has asked for`;
   return `, because a holder or a delay has stated a capacity of ${capacity}, and not ${own}`;
 }
