@@ -389,6 +389,13 @@ export class Lease implements AsyncDisposable {
 }
 brand(Lease, 'Lease');
 showInLogs(Lease, ['name', 'token', 'mode', 'state', 'ttlMs']);
+// Work from Redlock expects a signal in place of the lease, and would never see a loss. The types
+// leave this out, so that the compiler leads to `lease.signal`.
+Object.defineProperty(Lease.prototype, 'aborted', {
+  get(this: Lease): boolean {
+    return this.signal.aborted;
+  },
+});
 
 /** Permits of a semaphore. Its token only identifies the holder, so guards do not take it. */
 export class SemaphoreLease extends Lease {

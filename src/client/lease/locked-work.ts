@@ -16,7 +16,8 @@ export function runLocked<Result>(
   result: Resolver<Result>,
 ): void {
   const onThrown = (thrown: unknown): void => {
-    const error = withoutOtherWork(thrown);
+    // Redlock's `throw signal.error` throws undefined here, which a caller may take for success.
+    const error = thrown === undefined ? knownLoss(ownedLease) : withoutOtherWork(thrown);
     Lease.disposeThen(lease, (failure) => {
       if (failure !== undefined) suppress(error, failure);
       result.reject(error);
@@ -24,8 +25,7 @@ export function runLocked<Result>(
   };
   const onDone = (value: Result): void => {
     const refusal = lazyRefusal(lease.name, value);
-    // A lease that close() ended has an error too; one that the work released has none.
-    const known = ownedLease.hold.isLive ? undefined : ownedLease.hold.error;
+    const known = knownLoss(ownedLease);
     Lease.disposeThen(lease, (failure, wasDoneElsewhere) => {
       const lost = known ?? (wasDoneElsewhere ? releasedByAnother() : lossOf(failure, ownedLease));
       if (lost !== undefined) result.reject(lostDuring(lease.name, lost, value));
@@ -38,6 +38,11 @@ export function runLocked<Result>(
   } catch (error) {
     onThrown(error);
   }
+}
+
+/** A lease that close() ended has an error too; one that the work released has none. */
+function knownLoss({ hold }: OwnedLease): HoldfastError | undefined {
+  return hold.isLive ? undefined : hold.error;
 }
 
 /** The work of another withLock has returned, but not this one. Its caller keeps the original. */
