@@ -57,9 +57,13 @@ export async function compileJava(
   await promisify(execFile)(path.join(javaHome(), 'bin/javac'), [...flags, ...sources]);
 }
 
-async function build(library: Library): Promise<void> {
-  const classes = path.join(tmpdir(), `java-worker-${library}`);
-  const sources = ['Worker', library].map((name) => path.join(SOURCES, `${name}.java`));
+/** Compiles the files against a library into `classes`. Resolves with the class path to run. */
+export async function compileWith(
+  library: Library,
+  files: readonly string[],
+  classes: string,
+): Promise<string> {
+  const sources = [...files];
   let classPath = classes;
   if (library === 'Holdfast') {
     sources.push(...clientSources(projectRoot));
@@ -68,7 +72,13 @@ async function build(library: Library): Promise<void> {
     classPath += path.delimiter + readFileSync(`${classes}.txt`, 'utf8');
   }
   await compileJava(sources, classPath, classes);
-  classPaths.set(library, classPath);
+  return classPath;
+}
+
+async function build(library: Library): Promise<void> {
+  const classes = path.join(tmpdir(), `java-worker-${library}`);
+  const sources = ['Worker', library].map((name) => path.join(SOURCES, `${name}.java`));
+  classPaths.set(library, await compileWith(library, sources, classes));
 }
 
 /** Builds into the benchmark's scratch directory. Rejects with UsageError. */

@@ -138,12 +138,12 @@ export class Etcd implements Peer {
     return line === null ? null : line.replace(' Version:', '');
   }
 
-  async start(): Promise<void> {
+  async start(count = MEMBERS): Promise<void> {
     this.members = new Members();
-    const ports = await freePorts(2 * MEMBERS);
-    this.clients = ports.slice(0, MEMBERS);
+    const ports = await freePorts(2 * count);
+    this.clients = ports.slice(0, count);
     const url = (port: number): string => `http://${LOOPBACK}:${port}`;
-    const peers = ports.slice(MEMBERS).map(url);
+    const peers = ports.slice(count).map(url);
     for (const [at, port] of this.clients.entries()) {
       const words = memberFlags(at, this.members.directoryOf(at), url(port), peers);
       this.members.spawn(at, ETCD_PROGRAM, words);

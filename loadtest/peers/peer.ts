@@ -24,8 +24,8 @@ export interface Peer {
   readonly endpoints: readonly string[];
   /** Its version, null when it is not installed here. */
   version(): string | null;
-  /** Starts five members and connects. */
-  start(): Promise<void>;
+  /** Starts the members and connects. `drive` needs the default, which is five. */
+  start(count?: number): Promise<void>;
   /** Acquires and releases until `stopDriving`. With `isPut`, etcd does plain puts instead. */
   drive(inflight: number, meter: Meter, isPut?: boolean): void;
   /** Resolves when nothing is out. */

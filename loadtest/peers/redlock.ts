@@ -134,9 +134,9 @@ export class Redlock implements Peer {
     return line === null ? null : `Valkey ${/v=(\S+)/.exec(line)?.[1] ?? line}`;
   }
 
-  async start(): Promise<void> {
+  async start(count = MEMBERS): Promise<void> {
     this.members = new Members();
-    this.ports = await freePorts(MEMBERS);
+    this.ports = await freePorts(count);
     for (const [at, port] of this.ports.entries()) {
       const words = ['--port', String(port), '--bind', '127.0.0.1'];
       if (this.isDurable)

@@ -189,18 +189,19 @@ export class ZooKeeper implements Peer {
     return java === null ? null : `${found?.split('\t')[1] ?? 'unknown'}, ${java}`;
   }
 
-  async start(): Promise<void> {
+  async start(count = MEMBERS): Promise<void> {
     this.members = new Members();
-    const ports = await freePorts(3 * MEMBERS);
-    this.clients = ports.slice(0, MEMBERS);
+    const ports = await freePorts(3 * count);
+    this.clients = ports.slice(0, count);
     const servers = this.clients.map((_, at) => {
-      return `server.${at + 1}=${LOOPBACK}:${ports[MEMBERS + at]}:${ports[2 * MEMBERS + at]}`;
+      return `server.${at + 1}=${LOOPBACK}:${ports[count + at]}:${ports[2 * count + at]}`;
     });
     for (const [at, port] of this.clients.entries()) {
       const directory = this.members.directoryOf(at);
       const lines = ['tickTime=2000', 'initLimit=10', 'syncLimit=5', 'maxClientCnxns=0'];
       lines.push(`dataDir=${directory}`, `clientPort=${port}`, `clientPortAddress=${LOOPBACK}`);
-      lines.push('admin.enableServer=false', ...servers);
+      // A standalone server may never answer a connection that it accepts while it starts.
+      lines.push('standaloneEnabled=false', 'admin.enableServer=false', ...servers);
       writeFileSync(path.join(directory, 'zoo.cfg'), `${lines.join('\n')}\n`);
       writeFileSync(path.join(directory, 'myid'), `${at + 1}\n`);
       const words = [HEAP, '-cp', JAR, MAIN, path.join(directory, 'zoo.cfg')];
@@ -246,7 +247,7 @@ export class ZooKeeper implements Peer {
     const untilMs = performance.now() + START_MS_MAX;
     const onReply = this.onReply.bind(this);
     while (this.lanes.length < CONNECTIONS_MAX) {
-      const port = this.clients[this.lanes.length % MEMBERS] as number;
+      const port = this.clients[this.lanes.length % this.clients.length] as number;
       const lane = await ZooLane.open(port, onReply);
       if (lane !== null) this.lanes.push(lane);
       else if (performance.now() > untilMs) {
