@@ -170,6 +170,7 @@ export const PROGRAMS = {
   uwsgi: debian('uwsgi-core uwsgi-plugin-python3', 'uwsgi-core', 'uwsgi_python3'),
   valkey: condaApart('valkey-server=9.1.0', 'valkey-server'),
   venv: debianPython('python3-venv', 'ensurepip'),
+  zookeeper: { apt: 'zookeeper', isThere: () => fs.existsSync('/usr/share/java/zookeeper.jar') },
 };
 
 /** Those of these programs that this machine lacks. Another version will do unless `isExact`. */

@@ -7,8 +7,7 @@ import { reservePorts } from '../../cluster/harness/ports.js';
 import { Hopeless, waitFor } from '../../cluster/harness/wait-for.js';
 import { Daemon } from '../../guards/servers/daemon.js';
 import { projectFile } from '../../repo/paths.js';
-import { toolPath } from '../cluster/programs.js';
-import { run } from '../package/project.js';
+import { pythonWith, run } from '../package/project.js';
 
 export type Framework = 'django' | 'fastapi' | 'celery';
 
@@ -41,12 +40,8 @@ for _ in range(int(sys.argv[1])):
     deposit.delay(7)`;
 
 /** Resolves with the Python of a new virtual environment that has the pinned frameworks. */
-export async function installFrameworks(directory: string): Promise<string> {
-  await run(directory, [toolPath('python3.14'), '-m', 'venv', 'venv']);
-  const python = path.join(directory, 'venv/bin/python');
-  const pinned = ['--no-deps', '--requirement', path.join(SITES, 'requirements.txt')];
-  await run(directory, [python, '-m', 'pip', 'install', '--no-compile', ...pinned]);
-  return python;
+export function installFrameworks(directory: string): Promise<string> {
+  return pythonWith(directory, path.join(SITES, 'requirements.txt'));
 }
 
 async function post(port: number): Promise<void> {

@@ -7,6 +7,7 @@ import { promisify } from 'node:util';
 import type { Test } from 'tap';
 import { reserveBasePort } from '../../cluster/harness/ports.js';
 import { Hopeless, waitFor } from '../../cluster/harness/wait-for.js';
+import { toolPath } from '../cluster/programs.js';
 
 /** Without what `npm test` tells its children about this checkout. */
 const ENVIRONMENT = Object.fromEntries(
@@ -46,6 +47,15 @@ export async function projectWith(t: Test, specs: readonly string[]): Promise<st
   writeFileSync(path.join(directory, 'package.json'), '{ "name": "user", "private": true }');
   await run(directory, ['npm', 'install', '--no-audit', '--no-fund', '--prefer-offline', ...specs]);
   return directory;
+}
+
+/** Resolves with the Python of a new virtual environment that has exactly these requirements. */
+export async function pythonWith(directory: string, requirements: string): Promise<string> {
+  await run(directory, [toolPath('python3.14'), '-m', 'venv', 'venv']);
+  const python = path.join(directory, 'venv/bin/python');
+  const pinned = ['--no-deps', '--requirement', requirements];
+  await run(directory, [python, '-m', 'pip', 'install', '--no-compile', ...pinned]);
+  return python;
 }
 
 /** The body of an async function that takes a lock; `connect` and `endpoints` are in scope. */
