@@ -62,6 +62,7 @@ const COMMANDS: Partial<Record<keyof typeof Commands, readonly [sent: string, re
   ],
   Renew: ['lease ttl_ms metadata metadata_order', 'cluster_time deadline ttl_ms'],
   Release: ['lease unfinished unused'],
+  Downgrade: ['request lease token'],
   Cancel: ['session target lock_name checked_epoch', 'lease'],
 };
 

@@ -164,6 +164,7 @@ t.test('the examples in Java do what the guide says', async (t) => {
     output += await start(javaProgram(text));
   }
   t.match(output, /under token \d+\nimported 42 rows\nsent under token \d+\nlocked with token/);
+  t.match(output, /locked with token \d+\nreading under token \d+/);
   t.match(output, /the election was closed\nthe leader is 10\..*\nworking\ndeposited/);
   t.strictSame((await db.query('SELECT balance FROM accounts')).rows, [{ balance: 90 }]);
 });

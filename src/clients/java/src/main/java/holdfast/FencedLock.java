@@ -22,6 +22,8 @@ import java.util.concurrent.locks.Lock;
  *
  * <p>If the owning thread ends without unlocking, the lock is renewed until the client is closed,
  * and the client logs a warning.
+ *
+ * <p>The read lock of a {@link FencedReadWriteLock} follows the same rules.
  */
 public class FencedLock implements Lock {
   private static final String STILL_INSIDE =
@@ -33,21 +35,33 @@ public class FencedLock implements Lock {
       "; this thread locked it at %s, and that block may still run, because its unlock() may have"
           + " been that of a refused lock(); lock again at that place, or after its method returns";
 
+  private static final String UPGRADE =
+      "this thread has the read lock of \"%s\", so its write lock would wait for ever;"
+          + " unlock the read lock first, and read again under the write lock";
+
   private final Namespace namespace;
   private final Owners owners;
   private final String name;
   private final String fullName;
+  private final Mode mode;
   final LockOptions options;
 
   FencedLock(Namespace namespace, String name, LockOptions options) {
+    this(namespace, name, options, Mode.EXCLUSIVE);
+  }
+
+  FencedLock(Namespace namespace, String name, LockOptions options, Mode mode) {
     if (Namespace.termsOf(options).mode != Mode.EXCLUSIVE) {
-      throw HoldfastException.badRequest("a Lock is exclusive; use acquire for the other modes");
+      throw HoldfastException.badRequest(
+          "a Lock has no mode in its options; use readWriteLock(name).readLock() to share it,"
+              + " or acquire for a semaphore");
     } else if (options.terms.hasWait) {
       throw HoldfastException.badRequest("a Lock has no wait in its options; give it to tryLock");
     }
     this.namespace = namespace;
     this.name = name;
-    this.options = options;
+    this.mode = mode;
+    this.options = mode == Mode.SHARED ? options.withShared() : options;
     fullName = namespace.fullName(name);
     owners = namespace.state.owners;
   }
@@ -88,6 +102,9 @@ public class FencedLock implements Lock {
    * Lowers the count, and frees the lock at zero. That also works on an interrupted thread. If the
    * cluster cannot be reached, it goes on in the background.
    *
+   * <p>A writer that also has the read lock keeps that. This downgrade throws nothing, so that the
+   * program reaches the read lock's unlock, which reports a loss.
+   *
    * @throws LockLostException if the lock was lost; the count is lowered all the same, except in a
    *     nested call within which an attempt to lock was refused
    * @throws IllegalMonitorStateException if the calling thread is not the owner
@@ -95,10 +112,16 @@ public class FencedLock implements Lock {
   @Override
   public void unlock() {
     Owners.Entry inDoubt = owners.leaveInDoubt(fullName);
-    Owners.Entry entry = inDoubt != null ? inDoubt : entry();
+    Owners.Entry entry = inDoubt != null ? inDoubt : owners.get(fullName);
+    if (entry == null || (inDoubt == null && !entry.has(mode) && !entry.hasUnpaired())) {
+      throw notLocked();
+    }
     try {
-      if (inDoubt == null && owners.leave(entry)) {
+      boolean isLast = inDoubt == null && owners.leave(entry, mode);
+      if (isLast && entry.isLeft()) {
         release(entry.lease);
+      } else if (isLast && mode == Mode.EXCLUSIVE) {
+        entry.lease.downgrade();
       } else {
         entry.lease.check();
       }
@@ -125,7 +148,7 @@ public class FencedLock implements Lock {
   /** {@return whether the calling thread has entered the lock, and has not lost it} */
   public boolean isHeldByCurrentThread() {
     Owners.Entry entry = owners.get(fullName);
-    return entry != null && entry.lease.isHeld();
+    return entry != null && entry.has(mode) && entry.lease.isHeld();
   }
 
   /**
@@ -135,12 +158,16 @@ public class FencedLock implements Lock {
    * @throws IllegalMonitorStateException if the calling thread is not the owner
    */
   public Lease lease() {
-    return entry().lease;
+    Owners.Entry entry = owners.get(fullName);
+    if (entry == null || !entry.has(mode)) {
+      throw notLocked();
+    }
+    return entry.lease;
   }
 
   @Override
   public String toString() {
-    return "FencedLock[name=" + fullName + "]";
+    return "FencedLock[name=" + fullName + (mode == Mode.SHARED ? ", shared]" : "]");
   }
 
   void release(Lease lease) {
@@ -187,8 +214,10 @@ public class FencedLock implements Lock {
     } else if (!entry.lease.isHeld()) {
       entry.onRefused();
       throw refusal(entry, STILL_INSIDE);
+    } else if (mode == Mode.EXCLUSIVE && !entry.has(mode)) {
+      throw HoldfastException.of("DEADLOCK", UPGRADE.formatted(fullName), false);
     }
-    entry.enter();
+    entry.enter(mode);
     return true;
   }
 
@@ -197,11 +226,8 @@ public class FencedLock implements Lock {
     return new LeaseLostException(end.code(), end.getMessage() + advice.formatted(entry.place()));
   }
 
-  private Owners.Entry entry() {
-    Owners.Entry entry = owners.get(fullName);
-    if (entry == null) {
-      throw new IllegalMonitorStateException("this thread has not locked \"" + fullName + "\"");
-    }
-    return entry;
+  private IllegalMonitorStateException notLocked() {
+    String how = mode == Mode.SHARED ? " for reading" : "";
+    return new IllegalMonitorStateException("this thread has not locked \"" + fullName + '"' + how);
   }
 }

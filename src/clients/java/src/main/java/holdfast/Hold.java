@@ -47,12 +47,14 @@ final class Hold {
 
   final ClientState state;
   final List<String> names;
-  final Mode mode;
   final int permits;
   final Grant grant;
   long ttlMs;
   long renewedAt;
   volatile long deadline;
+
+  /** It is shared from the start of a downgrade, so never stronger than in the cluster. */
+  volatile Mode mode;
 
   /** The thread that works under it, if the client knows one. */
   volatile Thread worker;
@@ -202,11 +204,45 @@ final class Hold {
             ttlMs = newTtlMs > 0 ? Math.min(lostTtlMs, reply.number(RenewReply.TTL_MS)) : ttlMs;
             extend(reply.clusterTime(), reply.number(RenewReply.DEADLINE), call.sentAt);
           } else if (error != null && error.is("STALE_LEASE")) {
-            isReleaseSent = true;
-            lose(error.code(), "the cluster has ended it: " + error.leaseEnd());
+            onStale(error);
           }
           listener.onEnd(reply, error);
         });
+  }
+
+  /**
+   * Makes it shared. The listener hears of the first answer or timeout. The request is repeated
+   * while the lease is held, because other readers wait for it.
+   */
+  void downgrade(Call.Listener listener) {
+    if (mode != Mode.EXCLUSIVE) {
+      throw new IllegalStateException("only an exclusive lease is downgraded");
+    }
+    mode = Mode.SHARED;
+    sendDowngrade(Wire.downgrade(RequestIds.next(), grant.id(), grant.token()), listener);
+  }
+
+  private void sendDowngrade(Object[] operation, Call.Listener listener) {
+    if (!review(Clock.now())) {
+      listener.onEnd(null, null);
+      return;
+    }
+    shard.ask(
+        operation,
+        Call.Kind.WRITE,
+        (reply, error) -> {
+          if (error != null && error.is("STALE_LEASE")) {
+            onStale(error);
+          } else if (error != null && !shard.isEnded()) {
+            state.scheduler.after(Clock.SECOND, () -> sendDowngrade(operation, (r, e) -> {}));
+          }
+          listener.onEnd(reply, error);
+        });
+  }
+
+  private void onStale(HoldfastException refusal) {
+    isReleaseSent = true;
+    lose(refusal.code(), "the cluster has ended it: " + refusal.leaseEnd());
   }
 
   /** The lease can no longer be relied on. */

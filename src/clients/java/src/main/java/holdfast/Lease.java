@@ -132,10 +132,24 @@ public sealed class Lease implements AutoCloseable permits Leadership {
     } catch (LeaseLostException lost) {
       throw lost;
     } catch (HoldfastException failure) {
-      System.getLogger("holdfast")
-          .log(
-              System.Logger.Level.WARNING, "the release of " + this + " is not confirmed", failure);
+      warnUnconfirmed("release", failure);
     }
+  }
+
+  /** Makes it shared. It throws nothing: until the cluster agrees, it only keeps readers out. */
+  void downgrade() {
+    try {
+      hold.state.call(hold::downgrade);
+    } catch (HoldfastException failure) {
+      if (isHeld()) {
+        warnUnconfirmed("downgrade", failure);
+      }
+    }
+  }
+
+  private void warnUnconfirmed(String step, HoldfastException failure) {
+    String message = "the " + step + " of " + this + " is not confirmed";
+    System.getLogger("holdfast").log(System.Logger.Level.WARNING, message, failure);
   }
 
   @Override

@@ -80,6 +80,25 @@ public sealed class Namespace permits HoldfastClient {
   }
 
   /**
+   * {@return a reentrant lock for many readers or one writer} This sends nothing.
+   *
+   * @param name the name of the lock
+   */
+  public FencedReadWriteLock readWriteLock(String name) {
+    return readWriteLock(name, LockOptions.defaults());
+  }
+
+  /**
+   * {@return a reentrant lock for many readers or one writer} This sends nothing.
+   *
+   * @param name the name of the lock
+   * @param options those of both locks, without a mode or a wait
+   */
+  public FencedReadWriteLock readWriteLock(String name, LockOptions options) {
+    return new FencedReadWriteLock(this, name, options);
+  }
+
+  /**
    * Waits in the lock's queue until it is granted.
    *
    * @param name the name of the lock

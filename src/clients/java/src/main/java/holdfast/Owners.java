@@ -18,13 +18,22 @@ import java.util.concurrent.ConcurrentHashMap;
  *
  * <p>The unlock that ends an entry may be that of a refused call. Then the entry leaves a {@link
  * Doubt}, which refuses in its place.
+ *
+ * <p>A thread's read lock and write lock on a name are one entry with one lease. So the invariant
+ * holds across both: a writer that has lost its lease cannot read under a new one either.
  */
 final class Owners {
+  /** One call that has locked and is not unlocked yet. */
+  private record Origin(Mode mode, Throwable stack) {}
+
   static final class Entry {
     final Lease lease;
 
-    /** One for each open entry, the newest first. Its stack is that of the call that locked. */
-    private final Deque<Throwable> origins = new ArrayDeque<>(1);
+    /** The newest comes first. */
+    private final Deque<Origin> origins = new ArrayDeque<>(1);
+
+    /** The stack of the call that got the lease. A downgrade removes its origin before others. */
+    private final Throwable first;
 
     /** The callers whose entry was refused because of the loss. */
     private final Set<Caller> refused = new HashSet<>();
@@ -34,11 +43,37 @@ final class Owners {
 
     Entry(Lease lease) {
       this.lease = lease;
-      enter();
+      enter(lease.mode());
+      first = origins.getFirst().stack;
     }
 
-    void enter() {
-      origins.push(new Throwable());
+    void enter(Mode mode) {
+      if (mode == Mode.EXCLUSIVE && lease.mode() != Mode.EXCLUSIVE) {
+        throw new IllegalStateException("a writer has an exclusive lease");
+      }
+      origins.push(new Origin(mode, new Throwable()));
+    }
+
+    boolean has(Mode mode) {
+      return newest(mode) != null;
+    }
+
+    boolean isLeft() {
+      return origins.isEmpty();
+    }
+
+    /** Whether an unlock may follow for a call that was refused because of the loss. */
+    boolean hasUnpaired() {
+      return unpaired > 0;
+    }
+
+    private Origin newest(Mode mode) {
+      for (Origin origin : origins) {
+        if (origin.mode == mode) {
+          return origin;
+        }
+      }
+      return null;
     }
 
     void onRefused() {
@@ -48,7 +83,7 @@ final class Owners {
 
     /** Where the program has first locked, for a message. */
     String place() {
-      return Caller.placeOf(origins.getLast());
+      return Caller.placeOf(first);
     }
 
     /**
@@ -61,12 +96,12 @@ final class Owners {
      * and only one with the newest entry. The unlock of {@code deposit} shares one with both, and
      * counts.
      */
-    private boolean isUnlockOfRefusedCall() {
+    private boolean isUnlockOfRefusedCall(Origin newest) {
       if (refused.isEmpty()) {
         return false;
       }
       Caller unlock = Caller.ofLock();
-      int withEntry = unlock.callsSharedWith(Caller.of(origins.getFirst()));
+      int withEntry = unlock.callsSharedWith(Caller.of(newest.stack));
       return refused.stream().anyMatch(each -> unlock.callsSharedWith(each) > withEntry);
     }
   }
@@ -93,7 +128,7 @@ final class Owners {
 
     private Doubt(Entry entry) {
       this.entry = entry;
-      origin = Caller.of(entry.origins.getLast());
+      origin = Caller.of(entry.first);
       Caller unlock = Caller.ofLock();
       depth = unlock.callsSharedWith(origin);
       isPlaceKnown =
@@ -161,14 +196,16 @@ final class Owners {
     }
   }
 
-  /** Lowers the count, unless the unlock is that of a refused call. Returns true at zero. */
-  boolean leave(Entry entry) {
-    if (entry.isUnlockOfRefusedCall()) {
+  /** Lowers the mode's count, unless the unlock is a refused call's. Returns true at zero. */
+  boolean leave(Entry entry, Mode mode) {
+    Origin newest = entry.newest(mode);
+    if (newest == null || entry.isUnlockOfRefusedCall(newest)) {
       entry.unpaired--;
       return false;
-    } else if (entry.origins.size() > 1) {
-      entry.origins.pop();
-      return false;
+    }
+    entry.origins.removeFirstOccurrence(newest);
+    if (!entry.isLeft()) {
+      return !entry.has(mode);
     }
     Key key = new Key(entry.lease.name(), Thread.currentThread());
     if (entry.unpaired > 0) {

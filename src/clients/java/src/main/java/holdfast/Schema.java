@@ -149,6 +149,14 @@ final class Schema {
     static final int UNUSED = 7;
   }
 
+  static final class DowngradeRequest {
+    static final int COMMAND = 49;
+    static final int LENGTH = 7;
+    static final int REQUEST = 1;
+    static final int LEASE = 5;
+    static final int TOKEN = 6;
+  }
+
   static final class CancelRequest {
     static final int COMMAND = 39;
     static final int LENGTH = 8;

@@ -3,6 +3,7 @@ package holdfast;
 import holdfast.Schema.AcknowledgeRequest;
 import holdfast.Schema.AcquireRequest;
 import holdfast.Schema.CancelRequest;
+import holdfast.Schema.DowngradeRequest;
 import holdfast.Schema.GetRequest;
 import holdfast.Schema.HelloRequest;
 import holdfast.Schema.MembersRequest;
@@ -177,6 +178,14 @@ final class Wire {
         .with(ReleaseRequest.LEASE, lease)
         .with(ReleaseRequest.UNFINISHED, given(unfinished))
         .with(ReleaseRequest.UNUSED, given(unused))
+        .values;
+  }
+
+  static Object[] downgrade(byte[] request, byte[] lease, long token) {
+    return new Operation(DowngradeRequest.COMMAND, DowngradeRequest.LENGTH)
+        .with(DowngradeRequest.REQUEST, request)
+        .with(DowngradeRequest.LEASE, lease)
+        .with(DowngradeRequest.TOKEN, token)
         .values;
   }
 

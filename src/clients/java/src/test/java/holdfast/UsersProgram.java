@@ -11,6 +11,7 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeoutException;
+import java.util.concurrent.locks.ReadWriteLock;
 import java.util.function.LongSupplier;
 
 /**
@@ -94,10 +95,17 @@ final class UsersProgram {
   /** Whether a concurrent branch inside the outer block tries to enter the lock too. */
   private final boolean hasBranch;
 
+  /** Whether it uses a read-write lock, whose read lock encloses the read and some saves. */
+  private final boolean hasReadLock;
+
+  /** Whether it ends with a downgrade, and then reads again. */
+  private final boolean downgrades;
+
   private HoldfastClient client;
   private World world;
   private String name;
   private FencedLock lock;
+  private FencedLock readLock;
   private LongSupplier token;
   private long balance;
   private boolean isSaved;
@@ -105,13 +113,15 @@ final class UsersProgram {
   /** Ends the caller's wait for the thread of the work, and returns once the caller has left. */
   private Body cancel;
 
-  UsersProgram(long seed) {
+  UsersProgram(long seed, boolean hasReadLock) {
+    this.hasReadLock = hasReadLock;
+    downgrades = hasReadLock && seed % 8 == 0;
     Random random = new Random(seed * 0x9e3779b97f4a7c15L);
     isInline = seed % 4 == 2;
     if (seed % 2 == 1) {
       outer = Form.values()[(int) (REENTRANT_FORMS + seed / 2 % OTHER_FORMS)];
     } else {
-      outer = isInline ? Form.LOCK_BEFORE_TRY : reentrant(random);
+      outer = isInline || downgrades ? Form.LOCK_BEFORE_TRY : reentrant(random);
     }
     aroundRead = blocks(random, 0);
     for (int left = 1 + random.nextInt(3); left > 0; left--) {
@@ -152,16 +162,49 @@ final class UsersProgram {
     name = lockName;
     world = given;
     lock = own.lock(lockName, Site.LONG);
+    readLock = lock;
+    if (hasReadLock) {
+      // The client of 0.6.0 lacks the method, and must compile this file.
+      var method = Namespace.class.getMethod("readWriteLock", String.class, LockOptions.class);
+      var both = (ReadWriteLock) method.invoke(own, lockName, Site.LONG);
+      lock = (FencedLock) both.writeLock();
+      readLock = (FencedLock) both.readLock();
+    }
     token = outer.isReentrant() ? lock::token : () -> 0;
     isSaved = false;
-    attempt(isInline ? this::depositInline : () -> block(outer, this::deposit));
+    if (downgrades) {
+      attempt(this::depositAndDowngrade);
+    } else {
+      attempt(isInline ? this::depositInline : () -> block(outer, lock, this::deposit));
+    }
+  }
+
+  @SuppressWarnings("LockNotBeforeTry")
+  private void depositAndDowngrade() throws Exception {
+    lock.lock();
+    try {
+      deposit();
+      world.step();
+      readLock.lock();
+      world.step();
+    } finally {
+      lock.unlock();
+    }
+    try {
+      world.step();
+      if (world.read(readLock.token()) != balance + 1) {
+        throw new AssertionError("a writer got in at the downgrade of " + this);
+      }
+    } finally {
+      readLock.unlock();
+    }
   }
 
   private void deposit() throws Exception {
     read();
     for (List<Form> forms : aroundSaves) {
       if (!isSaved) {
-        attempt(() -> nested(forms, this::save));
+        attempt(() -> nested(forms, lock, this::save));
       }
     }
   }
@@ -185,7 +228,7 @@ final class UsersProgram {
             if (!isBeforeTry) {
               lock.lock();
             }
-            nested(forms.subList(1, forms.size()), this::save);
+            nested(forms.subList(1, forms.size()), lock, this::save);
           } finally {
             if (!form.checksBeforeUnlock() || lock.isHeldByCurrentThread()) {
               lock.unlock();
@@ -201,7 +244,7 @@ final class UsersProgram {
   }
 
   private void read() throws Exception {
-    nested(aroundRead, () -> balance = world.read(token.getAsLong()));
+    nested(aroundRead, readLock, () -> balance = world.read(token.getAsLong()));
     if (hasBranch) {
       inThread(this::branch).get();
     }
@@ -241,7 +284,8 @@ final class UsersProgram {
     }
   }
 
-  private void nested(List<Form> forms, Body body) throws Exception {
+  /** All blocks but the innermost take the read lock. */
+  private void nested(List<Form> forms, FencedLock innermost, Body body) throws Exception {
     world.step();
     if (checksBetweenSteps) {
       var unused = lock.isHeldByCurrentThread();
@@ -249,17 +293,21 @@ final class UsersProgram {
     if (forms.isEmpty()) {
       body.run();
     } else {
-      block(forms.get(0), () -> nested(forms.subList(1, forms.size()), body));
+      List<Form> inner = forms.subList(1, forms.size());
+      block(
+          forms.get(0),
+          inner.isEmpty() ? innermost : readLock,
+          () -> nested(inner, innermost, body));
     }
   }
 
-  private void block(Form form, Body body) throws Exception {
+  private void block(Form form, FencedLock lock, Body body) throws Exception {
     switch (form) {
-      case LOCK_BEFORE_TRY -> lockBeforeTry(body);
-      case LOCK_INSIDE_TRY -> lockInsideTry(body);
-      case TRY_BEFORE_CHECKED_UNLOCK -> tryAndCheck(false, body);
-      case TRY_INSIDE_CHECKED_UNLOCK -> tryAndCheck(true, body);
-      case LOCK_UNLESS_HELD -> lockUnlessHeld(body);
+      case LOCK_BEFORE_TRY -> lockBeforeTry(lock, body);
+      case LOCK_INSIDE_TRY -> lockInsideTry(lock, body);
+      case TRY_BEFORE_CHECKED_UNLOCK -> tryAndCheck(lock, false, body);
+      case TRY_INSIDE_CHECKED_UNLOCK -> tryAndCheck(lock, true, body);
+      case LOCK_UNLESS_HELD -> lockUnlessHeld(lock, body);
       case WITH_LOCK -> client.withLock(name, Site.LONG, lease -> under(lease, body));
       case RESOURCE -> {
         try (Lease lease = client.acquire(name, Site.LONG)) {
@@ -287,7 +335,7 @@ final class UsersProgram {
     }
   }
 
-  private void lockBeforeTry(Body body) throws Exception {
+  private static void lockBeforeTry(FencedLock lock, Body body) throws Exception {
     lock.lock();
     try {
       body.run();
@@ -297,7 +345,7 @@ final class UsersProgram {
   }
 
   @SuppressWarnings("LockNotBeforeTry")
-  private void lockInsideTry(Body body) throws Exception {
+  private static void lockInsideTry(FencedLock lock, Body body) throws Exception {
     try {
       lock.lockInterruptibly();
       body.run();
@@ -306,7 +354,8 @@ final class UsersProgram {
     }
   }
 
-  private void tryAndCheck(boolean isInsideTry, Body body) throws Exception {
+  private static void tryAndCheck(FencedLock lock, boolean isInsideTry, Body body)
+      throws Exception {
     if (!isInsideTry && !lock.tryLock(60, SECONDS)) {
       throw new TimeoutException();
     }
@@ -322,11 +371,11 @@ final class UsersProgram {
     }
   }
 
-  private void lockUnlessHeld(Body body) throws Exception {
+  private static void lockUnlessHeld(FencedLock lock, Body body) throws Exception {
     if (lock.isHeldByCurrentThread()) {
       body.run();
     } else {
-      lockBeforeTry(body);
+      lockBeforeTry(lock, body);
     }
   }
 
@@ -418,13 +467,14 @@ final class UsersProgram {
 
   @Override
   public String toString() {
-    return "%s { read in %s; save in each of %s }%s%s%s"
+    return "%s { read in %s; save in each of %s }%s%s%s%s"
         .formatted(
             outer,
             aroundRead,
             aroundSaves,
             checksBetweenSteps ? " with checks" : "",
             isInline ? " inline" : "",
-            hasBranch ? " with a branch" : "");
+            hasBranch ? " with a branch" : "",
+            downgrades ? " with a downgrade" : hasReadLock ? " with a read lock" : "");
   }
 }

@@ -22,6 +22,8 @@ import org.junit.jupiter.api.Timeout;
 class UsersProgramsTest extends Site {
   private static final long SEEDS = Long.parseLong(given("SEEDS"));
 
+  private boolean hasReadLock;
+
   private enum Fault {
     NONE,
     LOSS,
@@ -125,10 +127,15 @@ class UsersProgramsTest extends Site {
       throws Exception {
     int faults = 0;
     for (long seed = 0; seed < seeds; seed++) {
-      var program = new UsersProgram(seed);
+      var program = new UsersProgram(seed, hasReadLock);
       for (int step = 0; isChosen.test(program.outer); step++, faults++) {
         Run run =
-            new Run(program, name + seed + "/" + step, fault, step, hasGuard.test(program.outer));
+            new Run(
+                program,
+                name + fault + seed + "/" + step,
+                fault,
+                step,
+                hasGuard.test(program.outer));
         String what = "seed %d, %s at step %d: %s".formatted(seed, fault, step, program);
         try (run.own) {
           if (!strikes(run, what)) {
@@ -174,6 +181,19 @@ class UsersProgramsTest extends Site {
   @Test
   void noProgramWritesOldDataWithANewToken() throws Exception {
     check(Fault.LOSS, SEEDS, form -> !form.dropsItsLease(), form -> true);
+  }
+
+  @Test
+  void norDoesOneWithAReadWriteLock() throws Exception {
+    hasReadLock = true;
+    check(Fault.LOSS, SEEDS, Form::isReentrant, form -> true);
+  }
+
+  @Test
+  void noWriterGetsIntoAReadWriteLockEvenWithoutAGuard() throws Exception {
+    hasReadLock = true;
+    check(Fault.NONE, SEEDS / 3, Form::isReentrant, form -> false);
+    check(Fault.CLOSE, SEEDS / 3, Form::isReentrant, form -> false);
   }
 
   @Test
