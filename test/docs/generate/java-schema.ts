@@ -4,7 +4,7 @@ import { Commands } from '../../../src/schema/commands.js';
 import { type CommandRow, needed, optional } from '../../../src/schema/define.js';
 import { ERROR_ROWS, ErrorCode, errorRow } from '../../../src/schema/errors.js';
 import { EVENT_TYPES, LeaseEnd, leaseEndName } from '../../../src/schema/events.js';
-import { HEAD_ROWS } from '../../../src/schema/fields.js';
+import { HEAD_ROWS, QUEUED_FIELDS } from '../../../src/schema/fields.js';
 import { MODE_NAMES } from '../../../src/schema/primitives.js';
 import type { Row } from '../../../src/schema/rows/define.js';
 import { EVENT_ROW } from '../../../src/schema/rows/event-rows.js';
@@ -80,6 +80,8 @@ const ROWS: Record<string, readonly [readonly Element[], read: string]> = {
     [...ERROR_HEAD, optional('field', 'text', ''), optional('reason', 'text', '')],
     'message retry_after_ms field reason',
   ],
+  QueuedReply: [[...REPLY_HEAD, ...QUEUED_FIELDS], 'ahead'],
+  ModeMismatchReply: [errorOf(ErrorCode.ModeMismatch), 'capacity'],
   NotLeaderReply: [errorOf(ErrorCode.NotLeader), 'address'],
   StaleLeaseReply: [errorOf(ErrorCode.StaleLease), 'cause'],
   WrongShardReply: [errorOf(ErrorCode.WrongShard), 'shard owner_shard checked_epoch'],

@@ -3,6 +3,7 @@ package holdfast;
 import holdfast.LockOptions.Terms;
 import holdfast.Schema.AcquireReply;
 import holdfast.Schema.CancelReply;
+import holdfast.Schema.QueuedReply;
 import holdfast.Schema.RenewReply;
 import java.util.List;
 import java.util.concurrent.locks.LockSupport;
@@ -185,16 +186,22 @@ final class Acquire {
       attempt.call = call;
       call.session = session;
       call.sequences = session.sequences;
-      call.onPart = queued -> onQueued();
+      call.onPart = this::onQueued;
     }
     route.shard.send(call);
   }
 
   /** A wait that was queued lasts until its time is up, whatever happens to the cluster. */
-  private void onQueued() {
+  private void onQueued(Row reply) {
+    boolean isFirst = queuedAt == Clock.NEVER;
     giveUpAt = waitUntil + scheduler.timeout;
     queuedAt = Math.min(queuedAt, Clock.now());
     attempt.onQueued();
+    if (isFirst && !isOver) {
+      // A replay does not say how many wait ahead.
+      Deadlocks.refuseSelfWait(
+          state, this, reply.number(QueuedReply.AHEAD) > 0 || reply.isReplay());
+    }
   }
 
   private void onReply(Row reply, HoldfastException error) {

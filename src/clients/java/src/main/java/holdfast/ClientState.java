@@ -18,6 +18,7 @@ final class ClientState {
   private static final class Claim {
     int count;
     long defaultTtlMs;
+    final List<Hold> holds = new ArrayList<>(0);
   }
 
   final Scheduler scheduler;
@@ -41,7 +42,9 @@ final class ClientState {
 
   private final Map<String, Claim> claims = new HashMap<>();
   private int chores;
-  private long scanAt;
+
+  /** When the next search for leaks and deadlocks is due. */
+  long scanAt;
 
   ClientState(Scheduler scheduler, Dialer dialer, Router router, Assembly assembly) {
     this.scheduler = scheduler;
@@ -99,9 +102,17 @@ final class ClientState {
     return claims.get(name).defaultTtlMs;
   }
 
+  /** The leases on this claimed name under which the thread works. */
+  List<Hold> holdsOf(Thread thread, String name) {
+    return claims.get(name).holds.stream().filter(hold -> hold.worker == thread).toList();
+  }
+
   void add(Hold hold, boolean hasDefaultTtl) {
     holds.add(hold);
     claim(hold.names);
+    for (String name : hold.names) {
+      claims.get(name).holds.add(hold);
+    }
     if (hasDefaultTtl) {
       claims.get(hold.names.get(0)).defaultTtlMs = hold.ttlMs;
     }
@@ -109,6 +120,9 @@ final class ClientState {
 
   void remove(Hold hold) {
     holds.remove(hold);
+    for (String name : hold.names) {
+      claims.get(name).holds.remove(hold);
+    }
     unclaim(hold.names);
     closing.signal();
   }

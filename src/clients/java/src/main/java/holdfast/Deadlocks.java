@@ -13,14 +13,21 @@ import java.util.Set;
 /**
  * Finds the waits that the blocks of this client's own threads keep from ever ending.
  *
- * <p>Invariant: it refuses no wait that could end. So it counts only blocked threads whose waits
- * have no limit, and only their leases that nothing but the thread can end. For example, another
- * thread may release a plain lease, and a maximum hold ends by itself.
+ * <p>Invariant: the search refuses no wait that could end. So it counts only blocked threads whose
+ * waits have no limit, and only their leases that nothing but the thread can end. For example,
+ * another thread may release a plain lease, and a maximum hold ends by itself.
+ *
+ * <p>A wait for the thread's own block needs no search, and is refused when it is queued. It could
+ * end only if that block lost its lease, or if the waiters ahead gave up.
  */
 final class Deadlocks {
   private static final String MESSAGE =
       "the wait can never end, because this thread holds that lock, or one that its holder waits"
           + " for; pass the lease on or use a reentrant client.lock(name), and lock in one order";
+
+  private static final String NESTED_READER =
+      "this thread reads under that lock already, and would wait behind a writer that waits for it;"
+          + " pass the lease on, or use the reentrant client.readWriteLock(name) for both blocks";
 
   /** The threads that may be blocked for ever, the oldest wait first. */
   private final Map<Thread, Acquire> waits = new LinkedHashMap<>();
@@ -51,6 +58,23 @@ final class Deadlocks {
 
   private static Acquire earlier(Acquire one, Acquire other) {
     return one.queuedAt() <= other.queuedAt() ? one : other;
+  }
+
+  /** Fails a wait without a limit that was just queued, if its own thread is in its way. */
+  static void refuseSelfWait(ClientState state, Acquire wait, boolean hasWaitersAhead) {
+    state.scheduler.assertLocked();
+    if (wait.blocked == null || wait.terms.wait < Clock.NEVER) {
+      return;
+    }
+    for (String name : wait.names) {
+      List<Hold> own = state.holdsOf(wait.blocked, name);
+      boolean isBehindWriter = wait.terms.mode == Mode.SHARED && hasWaitersAhead;
+      if (!own.isEmpty() && (isBehindWriter || !fits(wait, own))) {
+        wait.fail(
+            HoldfastException.of("DEADLOCK", fits(wait, own) ? NESTED_READER : MESSAGE, false));
+        return;
+      }
+    }
   }
 
   /** Fails the newest wait of each cycle with DEADLOCK. */
@@ -115,7 +139,9 @@ final class Deadlocks {
       case SEMAPHORE ->
           held.stream().allMatch(hold -> hold.mode == Mode.SEMAPHORE)
               && held.stream().mapToLong(hold -> hold.permits).sum() + wait.terms.permits
-                  <= wait.terms.capacity;
+                  <= held.stream()
+                      .mapToInt(hold -> hold.capacity)
+                      .reduce(wait.terms.capacity, Math::min);
     };
   }
 

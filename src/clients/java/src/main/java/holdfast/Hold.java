@@ -48,6 +48,7 @@ final class Hold {
   final ClientState state;
   final List<String> names;
   final int permits;
+  final int capacity;
   final Grant grant;
   long ttlMs;
   long renewedAt;
@@ -113,6 +114,7 @@ final class Hold {
     this.names = names;
     mode = terms.mode;
     permits = terms.permits;
+    capacity = terms.capacity;
     this.grant = grant;
     ttlMs = grant.ttlMs();
   }

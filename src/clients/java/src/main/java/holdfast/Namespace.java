@@ -23,7 +23,7 @@ import java.util.function.Function;
  *
  * <p>Inside a Spring transaction, every acquire but {@link #withLockAsync} fails with BAD_REQUEST,
  * unless it has {@link LockOptions#withinTransaction()}. A wait without a limit fails with DEADLOCK
- * if the blocks of this client's threads keep it from ever ending.
+ * if it waits for a block of its own thread, or for a cycle of this client's threads.
  */
 public sealed class Namespace permits HoldfastClient {
   /** What a lease is acquired for. */
@@ -383,9 +383,12 @@ public sealed class Namespace permits HoldfastClient {
           }
           result.settle(hold, error);
         };
-    Acquire acquire = state.acquire(names, terms, use != Use.JOB, listener);
-    acquire.blocked = caller;
-    return acquire;
+    return state.scheduler.get(
+        () -> {
+          Acquire acquire = state.acquire(names, terms, use != Use.JOB, listener);
+          acquire.blocked = caller;
+          return acquire;
+        });
   }
 
   private Hold await(List<String> names, Terms terms, Use use) throws InterruptedException {

@@ -326,6 +326,20 @@ final class Schema {
         List.of(MESSAGE, RETRY_AFTER_MS, FIELD, REASON);
   }
 
+  static final class QueuedReply {
+    static final Field AHEAD =
+        Field.required(5, "ahead", ValueType.NUMBER);
+    static final List<Field> ALL =
+        List.of(AHEAD);
+  }
+
+  static final class ModeMismatchReply {
+    static final Field CAPACITY =
+        Field.required(6, "capacity", ValueType.NUMBER);
+    static final List<Field> ALL =
+        List.of(CAPACITY);
+  }
+
   static final class NotLeaderReply {
     static final Field ADDRESS =
         Field.required(7, "address", ValueType.TEXT);

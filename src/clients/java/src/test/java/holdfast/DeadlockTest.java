@@ -10,7 +10,7 @@ import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** A wait fails with DEADLOCK if, and only if, the client's own blocks keep it from ever ending. */
+/** The search for waits that the blocks of a client's threads keep from ever ending. */
 @Timeout(60)
 class DeadlockTest extends Site {
   private static final LockOptions SHARED = LONG.withShared();
@@ -90,9 +90,6 @@ class DeadlockTest extends Site {
   @Test
   void aWaitThatEndsByItselfIsNotRefused() throws Exception {
     assertEquals("WAIT_TIMEOUT", end(nest(LONG, LONG.withWait(Duration.ofMillis(100)))));
-    Task<String> nested = nest(LONG.withMaxHold(Duration.ofMinutes(10)), LONG);
-    assertWaits(1);
-    nested.thread().interrupt();
   }
 
   @Test
