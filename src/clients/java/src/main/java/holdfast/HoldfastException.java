@@ -1,6 +1,7 @@
 package holdfast;
 
 import holdfast.Schema.ErrorReply;
+import holdfast.Schema.ModeMismatchReply;
 import holdfast.Schema.StaleLeaseReply;
 
 /**
@@ -65,6 +66,12 @@ public class HoldfastException extends RuntimeException {
         reply.has(ErrorReply.MESSAGE) ? reply.text(ErrorReply.MESSAGE) : meaningOf(code);
     if (code.equals("STALE_LEASE")) {
       message += " (" + Schema.leaseEnd((int) reply.number(StaleLeaseReply.CAUSE)) + ")";
+    } else if (code.equals("MODE_MISMATCH")) {
+      long capacity = reply.number(ModeMismatchReply.CAPACITY);
+      message +=
+          capacity == 0
+              ? " (it is in use, but not as a semaphore)"
+              : " (it is a semaphore with a capacity of " + capacity + ")";
     } else if (code.matches("BAD_REQUEST|LIMIT") && reply.has(ErrorReply.FIELD)) {
       message += " (" + reply.text(ErrorReply.FIELD) + ")";
     }

@@ -200,4 +200,16 @@ class LeaseTest extends Site {
       return refused.code().equals("SHARD_MOVING");
     }
   }
+
+  @Test
+  void aMismatchOfModesNamesThePresentCapacity() throws Exception {
+    rival.acquire(name, LONG.withPermits(1, 2));
+    String message = assertCode("MODE_MISMATCH", () -> client.acquire(name)).getMessage();
+    assertTrue(message.contains("semaphore with a capacity of 2"), message);
+    rival.acquire(name + "2", LONG);
+    message =
+        assertCode("MODE_MISMATCH", () -> client.acquire(name + "2", LONG.withPermits(1, 2)))
+            .getMessage();
+    assertTrue(message.contains("not as a semaphore"), message);
+  }
 }
