@@ -20,7 +20,14 @@ public class HoldfastException extends RuntimeException {
   /** The node's reply, or an empty row if the client has decided. */
   private transient Row reply = new Row(new Object[0]);
 
-  HoldfastException(String code, String message, boolean isOutcomeUnknown) {
+  /**
+   * Makes one, as a test does for a mock.
+   *
+   * @param code an error code, such as FORBIDDEN
+   * @param message the text of {@link #getMessage()}
+   * @param isOutcomeUnknown whether the request may have taken effect
+   */
+  public HoldfastException(String code, String message, boolean isOutcomeUnknown) {
     super(message);
     this.code = code;
     this.isOutcomeUnknown = isOutcomeUnknown;

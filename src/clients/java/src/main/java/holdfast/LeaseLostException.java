@@ -12,7 +12,13 @@ public class LeaseLostException extends HoldfastException {
 
   private transient Object result;
 
-  LeaseLostException(String code, String message) {
+  /**
+   * Makes one, as a test does for a mock.
+   *
+   * @param code LEASE_EXPIRED, SESSION_EXPIRED or STALE_LEASE
+   * @param message the text of {@link #getMessage()}
+   */
+  public LeaseLostException(String code, String message) {
     super(code, message, false);
   }
 

@@ -4,7 +4,13 @@ package holdfast;
 public final class LockBusyException extends HoldfastException {
   private static final long serialVersionUID = 1;
 
-  LockBusyException(String code, String message) {
+  /**
+   * Makes one, as a test does for a mock.
+   *
+   * @param code LOCK_BUSY or WAIT_TIMEOUT
+   * @param message the text of {@link #getMessage()}
+   */
+  public LockBusyException(String code, String message) {
     super(code, message, false);
   }
 }

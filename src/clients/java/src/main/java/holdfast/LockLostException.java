@@ -4,7 +4,12 @@ package holdfast;
 public final class LockLostException extends IllegalMonitorStateException {
   private static final long serialVersionUID = 1;
 
-  LockLostException(LeaseLostException cause) {
+  /**
+   * Makes one, as a test does for a mock.
+   *
+   * @param cause the loss
+   */
+  public LockLostException(LeaseLostException cause) {
     super(cause.getMessage());
     initCause(cause);
   }

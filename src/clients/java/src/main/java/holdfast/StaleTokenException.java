@@ -4,7 +4,13 @@ package holdfast;
 public final class StaleTokenException extends LeaseLostException {
   private static final long serialVersionUID = 1;
 
-  StaleTokenException(String message, Throwable cause) {
+  /**
+   * Makes one, as a test does for a mock.
+   *
+   * @param message what follows the code in the message
+   * @param cause the database's error, or null
+   */
+  public StaleTokenException(String message, Throwable cause) {
     super("STALE_TOKEN", "STALE_TOKEN: " + message);
     initCause(cause);
   }
