@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { messageOf } from '../../src/collections/error-message.js';
-import { javaHome, maven } from '../../test/repo/java.js';
+import { javaHome, maven, NEEDS_LIBRARY } from '../../test/repo/java.js';
 import { projectFile, projectRoot } from '../../test/repo/paths.js';
 import { requirePrograms } from '../languages/programs.js';
 import { say } from '../meters/window.js';
@@ -44,7 +44,7 @@ export function requireJavaPrograms(): string[] {
 export function clientSources(root: string): string[] {
   const files = readdirSync(path.join(root, CLIENT));
   return files
-    .filter((file) => !file.startsWith('HoldfastLock'))
+    .filter((file) => !NEEDS_LIBRARY.test(file))
     .map((file) => path.join(root, CLIENT, file));
 }
 

@@ -10,6 +10,9 @@ export const { findJdk, OLDEST_JAVA, PINNING_JAVA, NEWEST_JAVA } = (await import
   findJdk(version?: number): string | undefined;
 };
 
+/** The client's source files that need Spring, ShedLock or JUnit to compile. */
+export const NEEDS_LIBRARY = /^Holdfast(Lock|Extension)/;
+
 /** Two tests may fetch the same file at once, so neither may go on with the other's download. */
 const FLAGS = ['-B', '-ntp', '-Daether.connector.resumeDownloads=false'];
 

@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import path from 'node:path';
 import { promisify } from 'node:util';
-import { javaHome, mavenJar, NEWEST_JAVA, OLDEST_JAVA } from '../../repo/java.js';
+import { javaHome, mavenJar, NEEDS_LIBRARY, NEWEST_JAVA, OLDEST_JAVA } from '../../repo/java.js';
 import type { Patch } from './build.js';
 
 export const JAVA_MAIN = 'src/main/java/holdfast';
@@ -16,11 +16,11 @@ export const JAVA_SKIPS: Patch = [
 /** Every scenario starts a JVM, and some start four. */
 const QUICK_START = ['-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', '-XX:-UsePerfData', '-Xmx256m'];
 
-/** `client` is a copy of the module. Without its two adapters, it needs only the JDK. */
+/** `client` is a copy of the module. Without its adapters, it needs only the JDK. */
 export async function javaCommand(client: string, isNewest: boolean, hasPostgres: boolean) {
   const sources = [JAVA_MAIN, JAVA_ADAPTER].flatMap((directory) =>
     readdirSync(path.join(client, directory))
-      .filter((file) => !file.startsWith('HoldfastLock'))
+      .filter((file) => !NEEDS_LIBRARY.test(file))
       .map((file) => path.join(client, directory, file)),
   );
   const [bin, classes] = [
