@@ -92,7 +92,10 @@ public class FencedLock implements Lock {
     }
   }
 
-  /** Returns false only if the lock is still taken when the time is up. */
+  /**
+   * Returns false only if the lock is still taken when the time is up. In an outage it throws after
+   * the client's timeout, even if the time is shorter.
+   */
   @Override
   public boolean tryLock(long time, TimeUnit unit) throws InterruptedException {
     return tryLockWith(Duration.ofNanos(Checks.given("the unit", unit).toNanos(time)), options);
