@@ -156,14 +156,14 @@ function packageOf(module: string): string {
   return words.slice(0, depth).join('/');
 }
 
-/** One line for each package that more than one file imports, guards and dashboard apart. */
+/** One line for each package that more than one file loads, guards and dashboard apart. */
 export function sharedPackages(modules: readonly IModule[]): string[] {
   const users = new Map<string, Set<string>>();
   for (const { source, dependencies } of modules) {
     if (!source.startsWith('src/') || /^src\/(guards|dashboard)\//.test(source)) continue;
     for (const { module, dependencyTypes } of dependencies) {
       const isPackage = dependencyTypes.some((type) => type.startsWith('npm'));
-      if (!isPackage) continue;
+      if (!isPackage || dependencyTypes.includes('type-only')) continue;
       const name = packageOf(module);
       users.set(name, (users.get(name) ?? new Set()).add(source));
     }
