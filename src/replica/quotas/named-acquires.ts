@@ -1,37 +1,56 @@
-/** The acquires of one lock that are in flight, and the least room that they may leave. */
+/** The acquires of one lock that are in flight, and what they ask for together. */
+import type { Command } from '../../core/locks/command.js';
 import { Mode } from '../../schema/primitives.js';
 import { InFlight } from '../connections/in-flight.js';
 
-export interface Terms {
-  readonly mode: number;
-  readonly permits: number;
-  readonly capacity: number;
+export interface Demand {
+  permits: number;
+  /** The least that any of them states. */
+  capacity: number;
+  /** Whether one of them is exclusive and waits, or is exclusive and only tries. */
+  hasWriter: boolean;
+  hasTry: boolean;
+}
+
+export const NO_DEMAND: Readonly<Demand> = {
+  permits: 0,
+  capacity: Number.POSITIVE_INFINITY,
+  hasWriter: false,
+  hasTry: false,
+};
+
+function addTo(sum: Demand, { permits, capacity, hasWriter, hasTry }: Demand): Demand {
+  sum.permits += permits;
+  sum.capacity = Math.min(sum.capacity, capacity);
+  sum.hasWriter ||= hasWriter;
+  sum.hasTry ||= hasTry;
+  return sum;
 }
 
 export class NamedAcquires extends InFlight {
-  private last: Terms | undefined;
-  private strictest: Terms | undefined;
-  /** All acquires after the entry with this index have the terms `last`. */
-  private mixedUntil = 0;
+  /** By the index of their entry, in ascending order. */
+  private readonly demands = new Map<number, Demand>();
 
-  /** Terms that leave no more room than `terms`, or those of any acquire after `settled`. */
-  strictestWith(terms: Terms, settled: number): Terms {
-    const other = settled < this.mixedUntil ? this.strictest : this.last;
-    if (other === undefined || this.isEmpty) return terms;
-    return {
-      mode: other.mode === terms.mode ? terms.mode : Mode.Exclusive,
-      permits: Math.max(other.permits, terms.permits),
-      capacity: Math.min(other.capacity, terms.capacity),
+  addDemand(index: number, { mode, permits, capacity, waitMs }: Command): void {
+    const isExclusive = mode !== Mode.Shared && mode !== Mode.Semaphore;
+    const own = {
+      ...NO_DEMAND,
+      ...(mode === Mode.Semaphore && { permits: Math.max(1, permits), capacity }),
+      hasWriter: isExclusive && waitMs > 0,
+      hasTry: isExclusive && waitMs <= 0,
     };
+    this.demands.set(index, addTo(own, this.demands.get(index) ?? NO_DEMAND));
   }
 
-  /** Call it before the acquire is added. It goes into the entry `index`. */
-  noteTerms({ mode, permits, capacity }: Terms, index: number, settled: number): void {
-    const { last } = this;
-    if (last?.mode === mode && last.permits === permits && last.capacity === capacity) return;
-    const terms = { mode, permits, capacity };
-    this.strictest = this.strictestWith(terms, settled);
-    this.last = terms;
-    this.mixedUntil = index;
+  override settle(settled: number): void {
+    super.settle(settled);
+    for (const index of this.demands.keys()) {
+      if (index > settled) break;
+      this.demands.delete(index);
+    }
+  }
+
+  get demand(): Demand {
+    return [...this.demands.values()].reduce(addTo, { ...NO_DEMAND });
   }
 }

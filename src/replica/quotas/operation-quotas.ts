@@ -34,7 +34,7 @@ import { LIGHT_SESSION_RESULTS_MAX } from '../limits.js';
 import { type Excess, type QuotaContext, settledIndex } from './context.js';
 import { overDisabledShare } from './disabled-share.js';
 import { bytesAddedBy, overMemory, overResultBytes } from './memory-bound.js';
-import { NamedAcquires, type Terms } from './named-acquires.js';
+import { NamedAcquires, NO_DEMAND } from './named-acquires.js';
 import { chargeRequest, replyLimit } from './node-quotas.js';
 import { mayBeCostly, overWork, tallyWork } from './operation-work.js';
 import { isOperating } from './operator-reserve.js';
@@ -148,7 +148,7 @@ export function countByName(state: QuotaContext): void {
     const name = nameOf(command, at);
     const acquires = state.accounts.acquires.get(name) ?? new NamedAcquires();
     state.accounts.acquires.set(name, acquires);
-    acquires.noteTerms(command, raft.lastIndex + 1, settledIndex(state));
+    acquires.addDemand(raft.lastIndex + 1, command);
     acquires.add(raft.lastIndex + 1, ACQUIRES);
   }
 }
@@ -186,16 +186,26 @@ export function boundsWaits(state: QuotaContext, { accounts }: Connection): bool
   return false;
 }
 
-/** Returns how many more acquires like this one the lock would grant at once. */
-function roomIn(lock: LockReading | null, { mode, permits, capacity }: Terms): number {
-  if (lock !== null && lock.waiters > 0) return 0;
-  if (mode === Mode.Semaphore) {
-    const least = Math.min(capacity, lock?.use?.capacity || capacity);
-    return Math.floor(Math.max(0, least - (lock?.use?.permitsTaken ?? 0)) / Math.max(1, permits));
-  }
+/** Returns how many of the acquires in flight will wait, or minus the places left for `command`. */
+function comingWaiters(
+  lock: LockReading | null,
+  command: Command,
+  acquires?: NamedAcquires,
+): number {
+  const count = acquires?.count(Tally.Acquires) ?? 0;
+  if (lock !== null && lock.waiters > 0) return count;
   const held = lock?.use?.mode ?? (lock?.holder ? Mode.Exclusive : null);
-  if (mode !== Mode.Shared) return held === null ? 1 : 0;
-  return held === Mode.Exclusive ? 0 : Number.POSITIVE_INFINITY;
+  const { mode, permits, capacity } = command;
+  if (mode !== Mode.Shared && mode !== Mode.Semaphore) return count - Number(held === null);
+  const demand = acquires?.demand ?? NO_DEMAND;
+  if (mode === Mode.Shared) {
+    const hasWriter =
+      held === Mode.Exclusive || demand.hasWriter || (held === null && demand.hasTry);
+    return hasWriter ? count : Number.NEGATIVE_INFINITY;
+  }
+  const least = Math.min(capacity, demand.capacity, lock?.use?.capacity || capacity);
+  const free = least - (lock?.use?.permitsTaken ?? 0) - demand.permits;
+  return Math.min(count, -Math.floor(free / Math.max(1, permits)));
 }
 
 /** Returns the waiters ahead of an acquire for each name. A negative number means a free place. */
@@ -205,8 +215,7 @@ export function waitersAhead(state: QuotaContext, command: Command): number[] {
     const lock = state.machine.get(bytes, command.nameOffsetAt(at), command.nameBytesAt(at), 0);
     const acquires = state.accounts.acquires.get(nameOf(command, at));
     acquires?.settle(settledIndex(state));
-    const terms = acquires?.strictestWith(command, settledIndex(state)) ?? command;
-    return (lock?.waiters ?? 0) + (acquires?.count(Tally.Acquires) ?? 0) - roomIn(lock, terms);
+    return (lock?.waiters ?? 0) + comingWaiters(lock, command, acquires);
   });
 }
 

@@ -14,7 +14,7 @@ const BURSTS: Record<string, [first: object, rest: object, wanted: object]> = {
   'a smaller capacity': [permits(1, 1), permits(1, 1_000), HELD_UP],
   'all permits': [permits(1_000, 1_000), permits(1, 1_000), HELD_UP],
   'a writer': [{}, { mode: Mode.Shared }, HELD_UP],
-  'other terms that leave room': [permits(2, 500), permits(1, 1_000), { OK: 51 }],
+  'other terms that leave room': [permits(400, 500), permits(1, 1_000), { OK: 51 }],
 };
 
 for (const [title, [first, rest, wanted]] of Object.entries(BURSTS)) {
@@ -26,3 +26,13 @@ for (const [title, [first, rest, wanted]] of Object.entries(BURSTS)) {
     t.strictSame(tally(caller.burst([node.acquire('s', first), ...waits])), wanted);
   });
 }
+
+t.test('a try that must fail does not count against readers', async (t) => {
+  const node = new LoneLeader().enable();
+  const caller = node.connect(node.principal('a1', 'app', 'a'));
+  node.change(Commands.QuotaSet, { scope: 'tenant', subject: 'a', waitsMax: 5 });
+  const read = () => node.acquire('s', { mode: Mode.Shared, waitMs: 60_000 });
+  caller.call(read());
+  const replies = caller.burst([node.acquire('s', {}), ...times(50, read)]);
+  t.strictSame(tally(replies), { LOCK_BUSY: 1, OK: 50 });
+});
