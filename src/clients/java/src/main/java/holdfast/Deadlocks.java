@@ -66,9 +66,11 @@ final class Deadlocks {
     if (wait.blocked == null || wait.terms.wait < Clock.NEVER) {
       return;
     }
+    // The waiters ahead of a set may all be on its other locks.
+    boolean isBehindWriter =
+        wait.terms.mode == Mode.SHARED && hasWaitersAhead && wait.names.size() == 1;
     for (String name : wait.names) {
       List<Hold> own = state.holdsOf(wait.blocked, name);
-      boolean isBehindWriter = wait.terms.mode == Mode.SHARED && hasWaitersAhead;
       if (!own.isEmpty() && (isBehindWriter || !fits(wait, own))) {
         wait.fail(
             HoldfastException.of("DEADLOCK", fits(wait, own) ? NESTED_READER : MESSAGE, false));

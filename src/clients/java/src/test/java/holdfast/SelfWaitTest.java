@@ -94,8 +94,8 @@ class SelfWaitTest extends Site {
 
   @Test
   void aNestedReaderDoesNotWaitBehindAWriterOfAnotherClient() throws Exception {
-    assertRefused(besideAWriter(withLock(SHARED)), withLock(SHARED), reading(), set(SHARED));
-    assertRefused(besideAWriter(reading()), withLock(SHARED), set(SHARED));
+    assertRefused(besideAWriter(withLock(SHARED)), withLock(SHARED), reading());
+    assertRefused(besideAWriter(reading()), withLock(SHARED));
   }
 
   @Test
@@ -106,11 +106,14 @@ class SelfWaitTest extends Site {
   @Test
   void aNestedSharedSetWaitsForTheHolderOfItsOtherLock() throws Exception {
     Lease theirs = rival.acquire(other, LONG);
+    Task<Lease> reader = inThread(() -> rival.acquire(other, SHARED));
+    until("the other reader", () -> rival.get(other).waiters() == 1);
     Task<Object> nested = inThread(() -> reading().around(() -> set(SHARED).around(null)));
     untilQueued(1);
     client.acquire(prefix + "later", LONG).release(); // Its reply follows that of the wait.
     theirs.release();
     assertEquals(null, nested.get());
+    reader.get().release();
     assertTrue(rival.tryAcquire(name).isPresent());
   }
 }
