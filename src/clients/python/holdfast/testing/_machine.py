@@ -140,7 +140,8 @@ class Machine:
         for other in self.claims:
             common = [each for each in names if each in other.names]
             if common and (other.mode == "semaphore") != (claim.mode == "semaphore"):
-                message, capacity = "The lock is in use with another mode.", other.option("capacity")
+                capacity = other.option("capacity")
+                message = "The lock is in use with another mode."
                 raise Refusal("MODE_MISMATCH", message, name=common[0], capacity=capacity)
         busy = [each for each in names if self.on(each, "waiting") or not self._fits(claim, each)]
         if busy and not wait_ms:
