@@ -3,6 +3,7 @@
  * only labels: they affect neither elections nor membership changes.
  */
 import type { Logger } from '../observe/logger.js';
+import { majoritySize } from '../views/tolerance.js';
 import type { MemberRecord } from '../wire/disk/membership-record.js';
 
 export type ZonedMember = Pick<MemberRecord, 'nodeId' | 'zone' | 'isLearner'>;
@@ -14,7 +15,7 @@ export function majorityZone(members: readonly ZonedMember[]): string | null {
   for (const { zone } of voters) {
     if (zone === null) continue;
     const count = (counts.get(zone) ?? 0) + 1;
-    if (count * 2 > voters.length) return zone;
+    if (count >= majoritySize(voters.length)) return zone;
     counts.set(zone, count);
   }
   return null;

@@ -1,6 +1,6 @@
 /**
- * Which voters could commit and grant right now. `status`, `/readyz`, the checks of a membership
- * change and the deployment scripts all go by this. Its input is the counters of each node.
+ * Which voters could commit and grant right now. `status`, `/readyz`, the dashboard, the checks of
+ * a membership change and `holdfast decide` all go by this. Its input is the counters of each node.
  *
  * Invariant: whichever voters fail within that number, a majority remains whose nodes can all
  * acknowledge entries and reach each other in both directions. For example, of five voters, 2 and 3
@@ -102,4 +102,40 @@ export function failuresTolerated(running: readonly NodeCounters[], voterCount: 
   let count = 0;
   while (count < running.length && subsets(running, count + 1).every(survives)) count += 1;
   return count;
+}
+
+export interface NodeAnswer extends NodeCounters {
+  /** The leader that this node follows; 0 for none. */
+  readonly leaderId: number;
+}
+
+export interface Tolerance {
+  /** Null without a leader, or if the cluster serves through voters that have not answered. */
+  readonly failuresTolerated: number | null;
+  /** The majorities that could carry on alone. Empty without a leader. */
+  readonly quorums: readonly (readonly number[])[];
+}
+
+/**
+ * The verdict of somebody who has asked each node. It equals the leader's own, so it leaves out a
+ * voter that cannot reach the leader, which never hears that this voter is sound.
+ *
+ * @param leader the serving leader; 0 for none
+ */
+export function toleranceOf(
+  answers: readonly NodeAnswer[],
+  voterIds: readonly number[],
+  leader: number,
+): Tolerance {
+  if (leader === 0) return { failuresTolerated: null, quorums: [] };
+  const following = answers.filter(
+    ({ nodeId, leaderId }) => voterIds.includes(nodeId) && leaderId === leader,
+  );
+  const heard = following.filter(({ counters }) => counters[`link_${leader}`] !== 0);
+  const isShort = heard.some((each) => each.nodeId === leader && each.counters['disks_short']);
+  const isSeen = following.length >= majoritySize(voterIds.length);
+  return {
+    failuresTolerated: isSeen ? failuresTolerated(heard, voterIds.length) : null,
+    quorums: quorumsOf(heard, voterIds.length, isShort),
+  };
 }

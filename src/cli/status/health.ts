@@ -6,17 +6,18 @@ import {
   type BrokenLink,
   brokenLinks,
   describeLink,
-  failuresTolerated,
   IMPAIRMENTS,
   type Impairment,
   impairmentOf,
-  quorumsOf,
+  majoritySize,
+  type Tolerance,
+  toleranceOf,
 } from '../../views/tolerance.js';
 import { formatEndpoint } from '../../wire/client/transport.js';
 import { describeGrace, SHORTEN_GRACE_HINT } from '../grace-text.js';
 import { newestOf, type SurveyedNode, statusesOf } from './survey.js';
 
-export interface Health {
+export interface Health extends Tolerance {
   /** The serving leader; 0 for none. */
   readonly leader: number;
   /** Empty if no node answered. */
@@ -31,10 +32,6 @@ export interface Health {
   readonly brokenLinks: readonly BrokenLink[];
   /** Rows that belong to no member. */
   readonly strangers: readonly SurveyedNode[];
-  /** Null without a leader, or if the cluster serves through voters that do not answer here. */
-  readonly failuresTolerated: number | null;
-  /** The majorities that could carry on alone. Empty without a leader. */
-  readonly quorums: readonly (readonly number[])[];
   /** The leader is kept only by voters that have lost entries, so nothing commits. */
   readonly isStuck: boolean;
   readonly graceMsLeft: number;
@@ -55,18 +52,13 @@ export function healthOf(rows: readonly SurveyedNode[], leader: number): Health 
   const detached = members.filter((member) => {
     return leader !== 0 && (answerOf(member)?.leaderId ?? leader) !== leader;
   });
-  const majority = Math.floor(voters(members) / 2) + 1;
-  const spare = voters(members) - voters(missing) - voters(detached) - majority;
-  const running = members
-    .filter((member) => !member.isLearner && !detached.includes(member))
-    .flatMap((member) => answerOf(member) ?? []);
+  const answers = members.flatMap((member) => answerOf(member) ?? []);
+  const voterIds = members.flatMap(({ nodeId, isLearner }) => (isLearner ? [] : nodeId));
   const impaired = members.flatMap((member) => {
     const answer = answerOf(member);
     const reason = answer && impairmentOf(answer);
     return reason === undefined ? [] : { member, reason };
   });
-  const says = (counter: string): boolean =>
-    statuses.some(({ nodeId, counters }) => nodeId === leader && counters[counter] === 1);
   const isMember = (row: SurveyedNode): boolean =>
     members.some(({ nodeId }) => nodeId === row.nodeId);
   return {
@@ -75,12 +67,10 @@ export function healthOf(rows: readonly SurveyedNode[], leader: number): Health 
     missing,
     detached,
     impaired,
-    brokenLinks: brokenLinks(members.flatMap((member) => answerOf(member) ?? [])),
+    brokenLinks: brokenLinks(answers),
     strangers: newest === undefined ? [] : rows.filter((row) => !isMember(row)),
-    failuresTolerated:
-      leader === 0 || spare < 0 ? null : failuresTolerated(running, voters(members)),
-    quorums: leader === 0 ? [] : quorumsOf(running, voters(members), says('disks_short')),
-    isStuck: says('stuck'),
+    ...toleranceOf(answers, voterIds, leader),
+    isStuck: answers.some(({ nodeId, counters }) => nodeId === leader && counters['stuck'] === 1),
     graceMsLeft: newest?.counters['grace_ms_left'] ?? 0,
     restoreLines: restoreLines(statuses),
   };
@@ -116,7 +106,7 @@ export function verdictOf(health: Health): string {
   const others = `, and ${learnersUp} of ${learners} ${learners === 1 ? 'learner' : 'learners'}`;
   const counts = `${up} of ${all} up${learners === 0 ? '' : others}`;
   if (leader === 0) {
-    const majority = Math.floor(all / 2) + 1;
+    const majority = majoritySize(all);
     return `${counts}; not serving${up < majority ? `: a majority needs ${majority}` : ''}`;
   }
   if (health.isStuck) return `${counts}; not serving: too few voters can store entries`;

@@ -3,7 +3,13 @@ import { MIB } from '../../collections/units.js';
 import type { NodeReport } from '../../replica/read/node-report.js';
 import type { Json } from '../../views/event-json.js';
 import { storedResultsWarning } from '../../views/stored-results.js';
-import { brokenLinks, describeLink } from '../../views/tolerance.js';
+import {
+  brokenLinks,
+  describeLink,
+  majoritySize,
+  type NodeAnswer,
+  toleranceOf,
+} from '../../views/tolerance.js';
 import { MEMBER_LAG_ENTRIES_MAX, READY_AGE_MS_MAX } from '../limits.js';
 import type { MemberState, Round } from './member-poll.js';
 
@@ -16,6 +22,7 @@ export const WARNING_SEVERITIES = {
   disks_short: 'critical',
   damaged: 'critical',
   grace: 'critical',
+  no_failure_tolerated: 'warning',
   leader_silent: 'warning',
   member_down: 'warning',
   member_cut_off: 'warning',
@@ -65,9 +72,10 @@ function stateOf(view: View, { report }: MemberState): (typeof MEMBER_STATES)[nu
   if (report === null) return 'down';
   if (report.disk_behind) return 'behind';
   if (view.leaderId !== null && report !== view.leader) {
-    if (!hearsLeader(report)) return 'cut_off';
+    if (!hearsLeader(report) || report.leader_id !== view.leaderId) return 'cut_off';
     if (report.age_ms > READY_AGE_MS_MAX) return 'behind';
   }
+  if (report.counters['stalled'] === 1) return 'behind';
   return lagOf(view, report) > MEMBER_LAG_ENTRIES_MAX ? 'behind' : 'up';
 }
 
@@ -76,10 +84,16 @@ function namesOf(members: readonly MemberState[]): string {
   return `${ids.length === 1 ? 'node' : 'nodes'} ${ids.join(', ')}`;
 }
 
+function answersOf(members: readonly MemberState[]): NodeAnswer[] {
+  return members.flatMap(({ nodeId, report }) =>
+    report ? { nodeId, leaderId: report.leader_id, counters: report.counters } : [],
+  );
+}
+
 function quorumWarnings({ members, leader, leaderId, own }: View): Warning[] {
   const voters = members.filter(({ isLearner }) => !isLearner);
   const up = voters.filter(({ report }) => report !== null).length;
-  const needed = Math.floor(voters.length / 2) + 1;
+  const needed = majoritySize(voters.length);
   const down = members.filter(({ report }) => report === null);
   const warnings: Warning[] = [];
   const reach = `Node ${own.node_id} reaches ${up} of ${voters.length} voters`;
@@ -93,11 +107,13 @@ function quorumWarnings({ members, leader, leaderId, own }: View): Warning[] {
     const heard = `Node ${leaderId} was last heard as leader`;
     warnings.push(['leader_silent', `${heard}, but does not answer node ${own.node_id}.`]);
   }
-  if (down.length > 0) {
-    const isLast = leader !== null && up === needed && up < voters.length;
-    const risk = isLast ? ' One more failure stops the cluster.' : '';
-    warnings.push(['member_down', `No answer from ${namesOf(down)}.${risk}`]);
+  const ids = voters.map(({ nodeId }) => nodeId);
+  const { failuresTolerated } = toleranceOf(answersOf(members), ids, leaderId ?? 0);
+  // With one or two voters that is no news.
+  if (failuresTolerated === 0 && voters.length > needed && leader?.counters['stuck'] !== 1) {
+    warnings.push(['no_failure_tolerated', 'One more failure stops the cluster.']);
   }
+  if (down.length > 0) warnings.push(['member_down', `No answer from ${namesOf(down)}.`]);
   return warnings;
 }
 
@@ -143,10 +159,7 @@ function memberWarnings(view: View): Warning[] {
 }
 
 function linkWarnings({ members }: View): Warning[] {
-  const nodes = members.flatMap(({ nodeId, report }) =>
-    report ? { nodeId, counters: report.counters } : [],
-  );
-  const links = brokenLinks(nodes).map(describeLink);
+  const links = brokenLinks(answersOf(members)).map(describeLink);
   return links.length === 0
     ? []
     : [['link_down', `Stop no node, because ${links.join(', and ')}.`]];

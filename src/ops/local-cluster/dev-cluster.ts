@@ -1,10 +1,12 @@
 /** The running nodes of `holdfast dev`. They are one cluster, or with --shards several. */
+
 import path from 'node:path';
+import { majoritySize } from '../../views/tolerance.js';
 import { formatEndpoint } from '../../wire/client/transport.js';
 import type { CommandCredentials } from '../cluster/credentials.js';
 import type { Output } from '../terminal/command.js';
 import { DevChildren } from './dev-children.js';
-import { type DevPlan, endBootstrap, majorityOf } from './dev-plan.js';
+import { type DevPlan, endBootstrap } from './dev-plan.js';
 import { waitForLeader, waitForListeners } from './dev-ready.js';
 import { type LocalNode, localShardName } from './layout.js';
 
@@ -60,7 +62,7 @@ export class DevCluster {
   async waitUntilServing(credentials: CommandCredentials): Promise<number | null> {
     const leaders: number[] = [];
     for (const { nodes, children, isBootstrapping } of this.shards) {
-      const needed = isBootstrapping ? nodes.length : majorityOf(nodes);
+      const needed = isBootstrapping ? nodes.length : majoritySize(nodes.length);
       const isOver = (): boolean => children.isEnding || children.runningCount < needed;
       const leader = await waitForLeader(nodes, credentials, isOver);
       if (leader === null) {

@@ -7,6 +7,7 @@
 
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { majoritySize } from '../../views/tolerance.js';
 import { CliError } from '../terminal/exit-codes.js';
 import { parseWhole } from '../terminal/flag-values.js';
 import { OptionError } from '../terminal/option-error.js';
@@ -28,10 +29,6 @@ export const NODE_COUNTS: readonly string[] = ['1', '3', '5'];
 
 export function isEmpty(directory: string): boolean {
   return !existsSync(directory) || readdirSync(directory).length === 0;
-}
-
-export function majorityOf(nodes: readonly LocalNode[]): number {
-  return Math.floor(nodes.length / 2) + 1;
 }
 
 /** Null when `directory` has no cluster. */
@@ -104,7 +101,8 @@ export function planDev(directory: string, nodes: readonly LocalNode[]): DevPlan
     return { isBootstrapping: true, started: nodes, wiped: [] };
   }
   const started = nodes.filter((node) => !wiped.includes(node));
-  if (started.length >= majorityOf(nodes)) return { isBootstrapping: false, started, wiped };
+  if (started.length >= majoritySize(nodes.length))
+    return { isBootstrapping: false, started, wiped };
   const names = wiped.map((node) => path.basename(node.dataDirectory)).join(', ');
   throw new CliError(
     'FOLDER_WIPED',

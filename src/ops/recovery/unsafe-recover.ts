@@ -20,6 +20,7 @@ import { checkDirectory, type DirectoryReport } from '../../storage/scrub/direct
 import { FaultKind } from '../../storage/scrub/fault.js';
 import { listLog, logDirectory } from '../../storage/scrub/paths.js';
 import { tailPath } from '../../storage/tail/tail-file.js';
+import { majoritySize } from '../../views/tolerance.js';
 import type { BootstrapRecord } from '../../wire/disk/bootstrap-record.js';
 import { decodeMembers } from '../../wire/disk/membership-record.js';
 import { OptionError } from '../terminal/option-error.js';
@@ -145,7 +146,7 @@ function checkTogether(looked: readonly Looked[], taken: Looked): readonly numbe
   }
   const voters = votersOf(taken.bootstrapRecord, taken.machine.members);
   const left = voters.filter((nodeId) => seen.has(nodeId)).length;
-  if (left * 2 > voters.length) {
+  if (left >= majoritySize(voters.length)) {
     const message =
       `Start these nodes instead: ${left} of ${voters.length} members are a ` +
       'majority, and nothing is lost.';

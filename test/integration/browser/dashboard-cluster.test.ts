@@ -48,7 +48,8 @@ t.test('it goes on when the leader is killed', async (t) => {
   const next = await cluster.leaderOtherThan(leader);
   await page.locator('#leader').getByText(`node ${next} leads`).waitFor();
   await row(leader).getByText('down').waitFor();
-  await warning('member_down').getByText(`node ${leader}. One more failure`).waitFor();
+  await warning('member_down').getByText(`node ${leader}.`).waitFor();
+  await warning('no_failure_tolerated').getByText('One more failure').waitFor();
   t.equal(await textOf(page.locator('#up')), '2 of 3 up');
   await worker.withLock('live/two', () => undefined);
   await page.locator('#events').getByText('live/two').first().waitFor();

@@ -58,7 +58,7 @@ t.test('states and warnings follow from the reports', async (t) => {
   const knowing = (id: number) => ({ counters: { [`feature_level_${id}`]: 5 } });
   const cases: [(Partial<NodeReport> | null)[], string, string?][] = [
     [[{}, {}, {}], '3 up, leader 2: up,up,up'],
-    [[{}, {}, null], '2 up, leader 2: up,up,down member_down', 'node 3. One more failure'],
+    [[{}, {}, null], '2 up, leader 2: up,up,down no_failure_tolerated,member_down', 'One more'],
     [[{}, {}, {}, null], '3 up, leader 2: up,up,up,down member_down'],
     [[lost, null, lost], '2 up, leader null: up,down,up no_leader,member_down'],
     [
@@ -79,21 +79,28 @@ t.test('states and warnings follow from the reports', async (t) => {
     ],
     [
       [{}, {}, { counters: { link_1: 0 } }],
-      '3 up, leader 2: up,up,up link_down',
+      '3 up, leader 2: up,up,up no_failure_tolerated,link_down',
       'node 3 cannot reach',
     ],
     [
       [{}, {}, { counters: { lost_entries: 1 } }],
-      '3 up, leader 2: up,up,up damaged',
+      '3 up, leader 2: up,up,up damaged,no_failure_tolerated',
       'be replaced',
     ],
     [[{}, {}, behind], '3 up, leader 2: up,up,behind member_behind'],
-    [[{}, {}, { term: 4, counters: { serving: 1 } }], '3 up, leader 3: up,up,up'],
+    [
+      [{ leader_id: 3 }, {}, { term: 4, leader_id: 3, counters: { serving: 1 } }],
+      '3 up, leader 3: up,cut_off,up no_failure_tolerated,member_cut_off',
+    ],
+    [
+      [{}, {}, { counters: { stalled: 1 } }],
+      '3 up, leader 2: up,up,behind no_failure_tolerated,member_behind',
+    ],
     [[{}, { counters: { grace_ms_left: 5 } }, {}], '3 up, leader 2: up,up,up grace'],
     [[knowing(1), knowing(2), {}], '3 up, leader 2: up,up,up feature_level', '5 waits for node 3'],
     [
       [{ counters: { disk_low: 1 } }, { counters: { disk_low: 1, disks_short: 1 } }, {}],
-      '3 up, leader 2: up,up,up disks_short,disk_low',
+      '3 up, leader 2: up,up,up disks_short,no_failure_tolerated,disk_low',
       'Low on disk space: nodes 1, 2.',
     ],
     [[{}, {}, { counters: { records_flipped: 1 } }], '3 up, leader 2: up,up,up damaged'],
