@@ -24,6 +24,7 @@ export const HELP_GROUPS: Readonly<Record<string, readonly string[]>> = {
     'serve',
     'init',
     'config',
+    'decide',
     'profile',
     'status',
     'top',
@@ -55,6 +56,7 @@ export function rankOf(name: string): number {
 export const GROUP_SUMMARIES: Readonly<Record<string, string>> = {
   profile: 'store the endpoints and credentials of a cluster under a name',
   config: 'read a node’s configuration file from a script',
+  decide: 'answer a script’s question from a status or a log on standard input',
   shard: 'spread the locks over several clusters',
   auth: 'manage authentication: principals, their tokens and their roles',
   'auth principal': 'manage principals, the identities of callers',

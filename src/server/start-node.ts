@@ -12,7 +12,6 @@ import { demandFitStorage } from '../storage/unfit-storage.js';
 import type { BootstrapRecord } from '../wire/disk/bootstrap-record.js';
 import { BootstrapRefused, warnOfSettings } from './bootstrap/bootstrap.js';
 import { answerInitRequest, removeInitRequest } from './bootstrap/init-request.js';
-import { joinNotice } from './bootstrap/join-notice.js';
 import { misplacedDataIn } from './bootstrap/misplaced-data.js';
 import { type CurrentMembers, openPeerPort } from './bootstrap/peer-port.js';
 import {
@@ -20,6 +19,7 @@ import {
   checkStandaloneMembers,
   markStandaloneDirectory,
 } from './bootstrap/standalone.js';
+import { joinNotice } from './bootstrap/waiting.js';
 import { CleanupStack } from './cleanup-stack.js';
 import { refuseNewerDirectory } from './disk/directory-level.js';
 import { openRedactionKey } from './disk/redaction-key.js';

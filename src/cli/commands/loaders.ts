@@ -52,6 +52,7 @@ export const LOADERS: readonly Loader[] = [
   ['serve', async () => (await import('./serve.js')).serveCommand],
   ['init', async () => (await import('./init.js')).initCommand],
   ['config', async () => (await import('./config.js')).configCommands],
+  ['decide', async () => (await import('./decide.js')).decideCommands],
 ];
 
 export async function loadCommands(loaders: readonly Loader[]): Promise<CommandSpec[]> {

@@ -170,6 +170,10 @@ export const CLI_CODES = {
     status: ExitCode.Refused,
     meaning: '`auth enable`: no administrator could log in.',
   },
+  NOT_SAFE: {
+    status: ExitCode.Refused,
+    meaning: '`decide`: the answer is no, or the input does not show that it is yes.',
+  },
   NOT_CONFIRMED: {
     status: ExitCode.Refused,
     meaning: '`auth enable`, `shard move`, `shard rejoin`: the question was not answered with yes.',

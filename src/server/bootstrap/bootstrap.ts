@@ -17,6 +17,7 @@ import { formatEndpoint } from '../../wire/client/transport.js';
 import type { BootstrapMember, BootstrapRecord } from '../../wire/disk/bootstrap-record.js';
 import { isSameBytes } from '../../wire/disk/membership-record.js';
 import type { MemberAddress } from '../serve-options.js';
+import { joinRequest, WAITING_FOR_BOOTSTRAP } from './waiting.js';
 
 export interface InitialMember {
   readonly nodeId: number;
@@ -191,10 +192,7 @@ export class Bootstrap {
     if (this.plan.joins) return this.join(existing);
     if (existing !== null) return this.adopt(existing, answers);
     if (!this.plan.bootstrap && this.plan.isRequested?.() !== true) {
-      return this.logOnce(
-        'waiting for bootstrap: for a new cluster, run `holdfast init` on one member, or start ' +
-          'one with --bootstrap. After a loss of data, use `holdfast restore` instead',
-      );
+      return this.logOnce(WAITING_FOR_BOOTSTRAP);
     }
     const missing = this.others.filter((member) => !answers.has(member.nodeId));
     if (missing.length > 0) {
@@ -245,15 +243,11 @@ export class Bootstrap {
     }
     const self = this.plan.members.find((member) => member.nodeId === nodeId);
     assert(self !== undefined, 'bootstrap: --peers includes this node');
-    const { peer, client } = self;
-    const { zone } = this.plan;
-    const label = zone === null ? '' : `--zone ${zone} `;
     const isTaken = existing.members.some((member) => member.nodeId === nodeId);
-    const command = isTaken ? 'replace' : 'add';
-    this.logOnce(
-      `waiting to be added: holdfast member ${command} ${nodeId} --disk ${hexOf(diskId)} ` +
-        `--peer ${formatEndpoint(peer)} --client ${formatEndpoint(client)} ${label}--reason …`,
-    );
+    const words = [isTaken ? 'replace' : 'add', String(nodeId), '--disk', hexOf(diskId)];
+    words.push('--peer', formatEndpoint(self.peer), '--client', formatEndpoint(self.client));
+    if (this.plan.zone !== null) words.push('--zone', this.plan.zone);
+    this.logOnce(joinRequest(words));
   }
 
   /** The newest record that any member has; null if none has one. */

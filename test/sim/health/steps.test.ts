@@ -1,12 +1,15 @@
-/** With random impairments, a step that is allowed never stops a cluster that was granting. */
+/**
+ * With random impairments, all tools give one verdict, and a step that is allowed never stops a
+ * cluster that was granting.
+ */
 import t from 'tap';
 import { CHANGE_CONFIRM_MS } from '../../../src/replica/limits.js';
 import { OutcomeCode } from '../../../src/schema/errors.js';
 import { MembersAction } from '../../../src/schema/events.js';
-import { quorumsOf } from '../../../src/views/tolerance.js';
 import { sized } from '../../repo/size.js';
 import type { SimNode } from '../sim-cluster.js';
 import { Impaired, KINDS, type Kind } from './impaired.js';
+import { differingVerdicts } from './verdicts.js';
 
 const SEEDS = sized(60, 1_000);
 const STEPS = ['stop', 'remove', 'remove', 'add', 'promote'] as const;
@@ -41,22 +44,6 @@ function build(seed: number, size: number) {
   return { site, voters, learner, kinds };
 }
 
-/**
- * What `status` concludes from the counters of each node, without the nodes that cannot reach the
- * leader. They could carry on without it, but the leader never hears that they are sound.
- */
-function quorumsOfStatus({ leader }: Impaired, voters: readonly SimNode[]): number[][] {
-  const summaries = voters.flatMap((node) => node.replica?.summary() ?? []);
-  const following = summaries.filter(
-    ({ leaderId, counters }) => leaderId === leader.nodeId && counters[`link_${leaderId}`] !== 0,
-  );
-  return quorumsOf(
-    following,
-    voters.length,
-    leader.replica!.summary().counters['disks_short'] === 1,
-  );
-}
-
 /** A slow disk now and then needs longer for an entry than the leader waits. */
 function askTwiceIfLate(site: Impaired, action: MembersAction, node: SimNode): number | undefined {
   const limitUs = site.world.nowUs + CHANGE_CONFIRM_MS * 1_000;
@@ -78,11 +65,7 @@ function trySeed(seed: number, size: number): { outcome: string; faults: string[
   const faults: string[] = [];
   const wasGranting = site.grants(1);
   const quorums = cluster.serving()?.replica?.verdict().quorums;
-  if (quorums && String(quorums) !== String(quorumsOfStatus(site, voters))) {
-    faults.push(
-      `the leader says ${quorums.join(' ')}, and status ${quorumsOfStatus(site, voters)}`,
-    );
-  }
+  if (quorums) faults.push(...differingVerdicts(cluster, quorums));
   const step = STEPS[world.prng.below(STEPS.length)]!;
   const node =
     { add: cluster.node(size + 2), promote: learner }[step as string] ??
