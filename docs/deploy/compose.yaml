@@ -21,12 +21,10 @@ x-node: &node
     HOLDFAST_ENDPOINTS: holdfast-1:7401,holdfast-2:7401,holdfast-3:7401
     HOLDFAST_TLS_CA: /etc/holdfast/certs/ca.crt
   healthcheck:
-    test:
-      - CMD
-      - node
-      - -e
-      # This has no spaces, because podman would split it at them.
-      - fetch('http://127.0.0.1:7501/readyz').then(({ok})=>process.exit(Number(!ok)))
+    # The image has no HTTP client but bash.
+    test: >-
+      bash -c 'exec 3<> /dev/tcp/127.0.0.1/7501 &&
+      printf "GET /readyz HTTP/1.0\r\n\r\n" >&3 && grep -q "^HTTP/1.. 200" <&3'
     interval: 10s
     timeout: 5s
     start_period: 1m

@@ -3,9 +3,10 @@
 #
 #   bash disk-id.sh HOST
 set -euo pipefail
+holdfast decide join --help > /dev/null
 # Only the present run of the unit counts, because an earlier one may have had another disk.
 run="\$(systemctl show -p InvocationID --value ${UNIT:-holdfast})"
-until [[ ${log:-} =~ --disk\ ([0-9a-f]{32}) ]]; do
+until request=$(holdfast decide join <<< "${log:-}" 2> /dev/null); do
   if [ "$SECONDS" -gt "${WAIT_S:-300}" ]; then
     printf '%s\n' "${log:-}" "The node on $1 is not waiting to be added; its log is above." >&2
     exit 1
@@ -14,4 +15,4 @@ until [[ ${log:-} =~ --disk\ ([0-9a-f]{32}) ]]; do
   # shellcheck disable=SC2029 # The text of $run is meant to be sent.
   log=$(ssh "$1" "sudo journalctl -o cat _SYSTEMD_INVOCATION_ID=$run")
 done
-echo "${BASH_REMATCH[1]}"
+cut -d ' ' -f 4 <<< "$request"

@@ -1,9 +1,10 @@
 # shellcheck shell=bash
-# Bash functions for the cluster of the chart or of kubernetes.yaml. In the directory that has
+# Bash functions for the cluster of the chart. In the directory that has
 # root.token, run `source kubernetes.sh`. docs/operations/maintenance-kubernetes.md uses them.
 # Set KUBE_NAMESPACE if the cluster is not in the namespace holdfast.
 #
-# No function stops a node that the majority needs.
+# No function stops a node that the majority needs. The holdfast command of this machine decides
+# that, because a pod may run an earlier version. An unknown answer stops and deletes nothing.
 
 START_AGAIN='If the cluster was never created, see "Start again before init" in docs/operations/containers.md.'
 
@@ -14,6 +15,24 @@ in_namespace() {
 # Runs holdfast status. Tokens that are ahead of the clock (exit code 79) stop no maintenance.
 cluster_status() {
   holdfast status "$@" || { local code=$?; [ "$code" = 79 ] || return "$code"; }
+}
+
+has_command() {
+  command holdfast decide stop --help &> /dev/null && return
+  echo 'This needs the holdfast command of this version on your own machine. Install it first.' >&2
+  return 64
+}
+
+# Puts a question to `holdfast decide`, about the cluster's present status.
+decide() {
+  local status
+  status=$(cluster_status --json) ||
+    { echo 'The cluster does not serve, or its nodes disagree. See holdfast status.' >&2; return 69; }
+  holdfast decide "$@" <<< "$status"
+}
+
+feature_level() {
+  has_command && decide level max
 }
 
 # Prints NAME,REVISION,STARTED,READY,DELETED for each pod, the lowest first.
@@ -44,7 +63,7 @@ choose_pod() {
 # standard input, so it is in no command line. If the last argument is -, the rest of standard input
 # is passed on too.
 holdfast() {
-  case ${1:-} in certs | key | profile) command holdfast "$@"; return ;; esac
+  case ${1:-} in certs | decide | key | profile) command holdfast "$@"; return ;; esac
   local pod token flag value file='' words=()
   while [ $# -gt 0 ] && [ "$1" != -- ]; do
     flag=${1%%=*} value=${1#*=}
@@ -80,11 +99,10 @@ holdfast() {
       'read -r token; HOLDFAST_AUTH_TOKEN=$token exec holdfast "$@"' holdfast "$@"
 }
 
-# Prints the `reason` why the given pod is not ready.
-reason_of() {
-  in_namespace exec "$1" -- node -e '
-    fetch("http://127.0.0.1:7501/readyz")
-      .then((answer) => answer.json()).then(({ reason }) => console.log(reason ?? ""));' 2> /dev/null
+# Prints the body of the given pod's /readyz. The image has no HTTP client but bash.
+readiness_of() {
+  in_namespace exec "$1" -- bash -c 'exec 3<> /dev/tcp/127.0.0.1/7501 &&
+    printf "GET /readyz HTTP/1.0\r\n\r\n" >&3 && tail -n 1 <&3'
 }
 
 wait_for_first_pod() {
@@ -158,7 +176,8 @@ unused_claims() {
     -o "jsonpath={range .items[*]}{.metadata.name},{.spec.volumeName}{'\n'}{end}") || return
   while IFS=, read -r name volume; do
     [[ $name =~ ^data-holdfast-[0-9]+$ ]] || continue
-    if [[ -n $volume && $(reason_of "${name#data-}" < /dev/null) != *'waiting for bootstrap'* ]]; then
+    if [ -n "$volume" ] &&
+      ! { readiness_of "${name#data-}" < /dev/null | holdfast decide unused; } 2> /dev/null; then
       echo "$name may hold a cluster, because its pod does not say that it waits for init." >&2
       return 1
     fi
@@ -171,7 +190,7 @@ unused_claims() {
 # start of staging could delete the volumes of production.
 start_again() {
   local claims left claim
-  respects_hold && claims=$(unused_claims) &&
+  respects_hold && has_command && claims=$(unused_claims) &&
     helm uninstall holdfast -n "${KUBE_NAMESPACE:-holdfast}" --ignore-not-found &&
     left=$(in_namespace get statefulset holdfast -o name --ignore-not-found) || return
   if [ -n "$left" ]; then
@@ -188,28 +207,25 @@ names_own_file() {
     [[ $1 =~ ^(backup|restore)$ && $2 =~ ^--(from|to)$ ]]
 }
 
-# Succeeds if a majority of the voters serves without the given pod. A pod that was told to stop
-# serves for five more seconds, and does not count.
+# first_to_stop [--rolling] POD...: prints the first of these pods without which a majority serves.
+# A pod that was told to stop serves for five more seconds, and does not count.
+first_to_stop() {
+  local pods word node words=()
+  pods=$(list_pods) || return
+  while read -r word; do
+    words+=(--stopping $((word + 1)))
+  done < <(sed -n 's/^holdfast-\([0-9]*\),.*,.*,.*,..*/\1/p' <<< "$pods")
+  for word; do
+    [ "$word" = --rolling ] || word=$((${word#holdfast-} + 1))
+    words+=("$word")
+  done
+  node=$(decide stop "${words[@]}") && echo "holdfast-$((node - 1))"
+}
+
 may_stop() {
-  local pod stopping status
-  [[ ${1:-} =~ ^holdfast-[0-9]+$ ]] || { echo 'Name a pod, such as holdfast-2.' >&2; return 64; }
-  pod=$(choose_pod) && stopping=$(list_pods) || return
-  stopping=$(sed -n 's/,.*,.*,.*,..*//p' <<< "$stopping")
-  status=$(POD=$pod cluster_status --json) &&
-    in_namespace exec -i "$pod" -- node -e '
-      function mayStop(stopped, { quorums, voters, faulty, links }) {
-        if (quorums) return quorums.some((nodes) => !nodes.some((id) => stopped.includes(id)));
-        const out = new Set([...stopped, ...faulty]);
-        for (const { from, to } of links) if (!out.has(from)) out.add(to);
-        return voters - out.size > voters / 2;
-      }
-      const status = JSON.parse(fs.readFileSync(0));
-      const { missing, detached, impaired = [], broken_links: links = [] } = status;
-      const faulty = [...missing, ...detached, ...impaired].map((each) => each.node_id);
-      const stopped = process.argv[1].match(/[0-9]+/g).map((ordinal) => Number(ordinal) + 1);
-      process.exit(Number(!mayStop(stopped, { ...status, faulty, links })));
-    ' "$1 $stopping" <<< "$status" && return
-  POD=$pod holdfast status >&2 || true
+  [[ ${1:-} =~ ^holdfast-[0-9]$ ]] || { echo 'Name a pod, such as holdfast-2.' >&2; return 64; }
+  has_command || return
+  [ "$(first_to_stop "$1")" != "$1" ] || return 0
   echo "No majority is known to serve without $1, so this step must wait." >&2
   return 1
 }
@@ -244,7 +260,7 @@ hold_rollout() {
 # then goes on with any pod that may stop. If it fails or is interrupted, the rollout stays on hold,
 # and you can run it again.
 roll_out() {
-  respects_hold "$@" || return
+  respects_hold "$@" && has_command || return
   # With this flag, kubectl refuses a manifest for another namespace.
   case ${1:-} in helm | kubectl) set -- "$@" --namespace "${KUBE_NAMESPACE:-holdfast}" ;; esac
   # The chart's own check would refuse a change while a pod is down.
@@ -299,18 +315,6 @@ is_needed() {
   [ "$status" != 69 ] && ! may_stop "$1" 2> /dev/null
 }
 
-# Prints the first of these pods that may stop, and fails if there is none.
-first_to_stop() {
-  local pod
-  for pod; do
-    if may_stop "$pod" 2> /dev/null; then
-      echo "$pod"
-      return
-    fi
-  done
-  return 1
-}
-
 # Unlike a deletion, this is refused if a drain has just taken another pod. Whoever may not evict
 # pods deletes it instead.
 evict_pod() {
@@ -325,20 +329,20 @@ evict_pod() {
 # Gives up if no pod could be replaced for ROLLOUT_TIMEOUT seconds, by default 600.
 replace_outdated_pods() {
   local set seen generation revision replicas pods name its started ready deleted
-  local next outdated unready count reason said='' stop_after=0 since=$SECONDS
+  local answer next outdated unready count reason said='' stop_after=0 since=$SECONDS
   local fields='{.status.observedGeneration},{.metadata.generation},{.status.updateRevision}'
   for (( ; SECONDS - since < ${ROLLOUT_TIMEOUT:-600}; )); do
     set=$(in_namespace get statefulset holdfast -o "jsonpath=$fields,{.spec.replicas}") || return
     IFS=, read -r seen generation revision replicas <<< "$set"
     [ "$seen" = "$generation" ] || { sleep 1; continue; }
     pods=$(list_pods) || return
-    next='' outdated=() unready='' count=0
+    outdated=() unready='' count=0
     while IFS=, read -r name its started ready deleted; do
       if [ -z "$name" ]; then
         continue
       elif [ "$ready$deleted" = True ]; then
         count=$((count + 1))
-        [ "$its" = "$revision" ] || next=$name outdated+=("$name")
+        [ "$its" = "$revision" ] || outdated=("$name" ${outdated[@]+"${outdated[@]}"})
       else
         unready+=" $name"
         if [ "$its" != "$revision" ] && [ -z "$deleted" ] && ! is_needed "$name" "$started"; then
@@ -351,19 +355,16 @@ replace_outdated_pods() {
       reason="waiting for${unready:- a new pod}"
       # A client's DNS cache may have the pod's old address for 30 s, so the next pod stays.
       stop_after=$((SECONDS + 25))
-    elif [ -z "$next" ]; then
+    elif [ ${#outdated[@]} = 0 ]; then
       return 0
     elif ((SECONDS < stop_after)); then
       reason='waiting for DNS caches'
-    elif reason=$(cluster_status --require-healthy 2>&1) ||
-      { [[ $reason = *'low on disk space'* ]] && next=$(first_to_stop "${outdated[@]}"); }; then
-      if reason=$(evict_pod "$next"); then
-        echo "replacing $next"
-        since=$SECONDS
-        continue
-      fi
-    else
-      reason=$(grep '^node [0-9]\| up[;,]\|^holdfast\|^error' <<< "$reason" || echo "$reason")
+    elif ! answer=$(first_to_stop --rolling "${outdated[@]}" 2>&1); then
+      reason=$answer
+    elif next=${answer##*$'\n'} && reason=$(evict_pod "$next"); then
+      echo "replacing $next"
+      since=$SECONDS
+      continue
     fi
     [ "$reason" = "$said" ] || echo "$reason"
     said=$reason
@@ -381,9 +382,9 @@ wait_for_rollout() {
 # From now on, a pod that starts with an empty volume waits to be admitted. Members ignore this.
 allow_joining() {
   local variables
-  variables=$(in_namespace get statefulset holdfast -o 'jsonpath={..env}') || return
+  has_command && variables=$(in_namespace get statefulset holdfast -o 'jsonpath={..env}') || return
   if [[ $variables != *holdfast-join* ]]; then
-    echo 'These pods cannot join. First roll out the kubernetes.yaml of this version.' >&2
+    echo 'These pods cannot join. First roll out the chart of this version.' >&2
     return 1
   fi
   in_namespace create configmap holdfast-join --from-literal=join=true --dry-run=client -o yaml |
@@ -397,19 +398,19 @@ forbid_joining() {
 # admit_pod POD REASON: makes a pod with an empty volume a voter, in place of its old disk if it
 # had one. The node prints the arguments for that.
 admit_pod() {
-  local since=$SECONDS pattern='holdfast member (add|replace) ([0-9]+) (--disk [^"]*) --reason' flags
+  local since=$SECONDS request words
+  has_command || return
   echo "waiting until $1 asks to join"
-  until [[ $(in_namespace logs "$1" 2> /dev/null | grep -E "$pattern" | tail -n 1) =~ $pattern ]]; do
+  until request=$({ in_namespace logs "$1" | holdfast decide join; } 2> /dev/null); do
     if ((SECONDS - since >= ${ROLLOUT_TIMEOUT:-600})); then
       echo "$1 has not asked to join. Look at its log, and at \`kubectl describe pod\`." >&2
       return 1
     fi
     sleep 2
   done
-  local verb=${BASH_REMATCH[1]} node=${BASH_REMATCH[2]}
-  read -ra flags <<< "${BASH_REMATCH[3]}"
-  holdfast member "$verb" "$node" "${flags[@]}" --catch-up 10m --reason "$2" || return
-  [ "$verb" = replace ] || holdfast member promote "$node" --reason "$2" || return
+  read -ra words <<< "$request"
+  holdfast member "${words[@]}" --catch-up 10m --reason "$2" || return
+  [ "${words[0]}" = replace ] || holdfast member promote "${words[1]}" --reason "$2" || return
   in_namespace wait --for=condition=Ready --timeout=10m "pod/$1"
 }
 
@@ -438,8 +439,7 @@ attach_pods() {
 open_volume() {
   local pod
   in_namespace get pvc "$1" > /dev/null &&
-    pod=$(in_namespace get configmap holdfast-tools --ignore-not-found -o 'jsonpath={.data.pod}') &&
-    pod=${pod:-$(cat kubernetes-tools.yaml)} && close_volume &&
+    pod=$(in_namespace get configmap holdfast-tools -o 'jsonpath={.data.pod}') && close_volume &&
     kubectl create -f - <<< "${pod/claimName: CLAIM/claimName: $1}" &&
     in_namespace wait --for=condition=Ready --timeout=10m pod/holdfast-tools
 }

@@ -15,12 +15,8 @@ all_shards() {
   done
 }
 
-# Prints what `holdfast config nodes` makes of a file. Without an installed command, the one of the
-# package that has this script is used.
 nodes_in() {
-  local command=holdfast own=${BASH_SOURCE[0]%/*}/../../src/cli/holdfast.mjs
-  if ! command -v holdfast > /dev/null && [ -f "$own" ]; then set -- "$1" "$own"; command=node; fi
-  $command "${@:2}" config nodes "$1" --installed-in /etc/holdfast && return
+  holdfast config nodes "$1" --installed-in /etc/holdfast && return
   echo "Cannot read $1. This script needs the holdfast command and a valid file." >&2
   return 64
 }
@@ -77,13 +73,8 @@ as_root() {
 # retire_node ID HOST disables the shard's unit on that host, and deletes the node's data directory.
 # It changes nothing if the node is still a member, or if the directory is not that node's.
 retire_node() {
-  local ids directory
-  ids=$(from_status "shards.filter(({ shard = 'main' }) => shard === '$shard')
-    .flatMap(({ nodes }) => nodes.flatMap(({ members = [] }) => members.map(([id]) => id))).join(' ')") || return
-  if [ -z "$ids" ] || [[ " $ids " = *" $1 "* ]]; then
-    echo "The status of the shard $shard does not show that node $1 has left." >&2
-    return 1
-  fi
+  local directory
+  decide left "$shard" "$1" || return
   directory=$(as_root "$2" holdfast config data "/etc/holdfast/$unit.yaml" "$1") || {
     echo "Nothing of $unit was changed on $2." >&2
     return 1
@@ -134,30 +125,21 @@ cluster_status() {
   holdfast status "$@" || { local code=$?; [ "$code" = 79 ] || return "$code"; }
 }
 
-# Prints what a JavaScript expression makes of `shards`, the status of each shard. It fails unless
-# every shard serves.
-from_status() {
+# Puts a question to `holdfast decide`, about the present status. It fails unless every shard serves.
+decide() {
   local status
   status=$(cluster_status --json) || { echo 'Not every shard serves; see holdfast status.' >&2; return 69; }
-  node -p "const all = JSON.parse(fs.readFileSync(0)), shards = all.shards ?? [all]; $1" <<< "$status"
+  holdfast decide "$@" <<< "$status"
 }
 
 # feature_level min | max prints the lowest or the highest of the shards' feature levels.
 feature_level() {
-  from_status "Math.$1(...shards.map(({ nodes }) => Math.max(...nodes.map((node) => node.feature_level ?? 0))))"
+  decide level "$1"
 }
 
-# Asks the cluster for its members, and prints the shard, host, client port and HTTP address of each.
-# That address may be `off`. A node that does not report its HTTP port is taken to have the default.
+# Prints the shard, host, client port and HTTP address of each member. That address may be `off`.
 member_addresses() {
-  # shellcheck disable=SC2016 # This is JavaScript.
-  from_status 'shards.flatMap(({ shard = "main", leader, nodes }) =>
-    (nodes.find((node) => node.reachable && node.node_id === leader) ?? nodes.find((node) => node.reachable))
-      .members.map(([id, address]) => {
-        const [, host, port] = /(.*):(\d+)$/.exec(address);
-        const http = nodes.find((node) => node.reachable && node.node_id === id)?.counters?.http_port ?? +port + 100;
-        return `${shard} ${host.replace(/[[\]]/g, "")} ${port} ${http ? `${host}:${http}` : "off"}`;
-      })).join("\n")'
+  decide members
 }
 
 # Prints the same without the HTTP addresses.

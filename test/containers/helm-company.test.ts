@@ -84,7 +84,7 @@ t.test('the quota admits the check, a backup, the canary and the pod for repairs
   await lab.shell(block('maintenance', 'Run the canary', 1).split('\n').slice(0, 4).join('\n'));
   await lab.follow(MAINTENANCE, 'Schedule the canary', 1);
   await lab.shell(`${UPGRADE} --set backup.enabled=true,canary.enabled=true`);
-  t.match(await lab.follow(MAINTENANCE, 'Back up on a schedule', 4, 5), /no fault/);
+  t.match(await lab.follow(MAINTENANCE, 'Back up on a schedule', 3, 4), /no fault/);
   t.match(await runCronJob(lab, 'holdfast', 'holdfast-canary'), /"complete":true/);
   const other = `${UPGRADE} --set backup.storage.className=other`;
   await t.rejects(lab.shell(other), /backup.storage.className.*would delete the backups/);

@@ -117,7 +117,7 @@ t.test('a dead machine is replaced, and no lease is lost', async (t) => {
 });
 
 t.test('a reinstall continues the cluster, and the backups stay', async (t) => {
-  await lab.follow(MAINTENANCE, 'Back up on a schedule', 1, 2, 4);
+  await lab.follow(MAINTENANCE, 'Back up on a schedule', 1, 2, 3);
   const [id, token] = [await clusterId(), await takeToken(lab)];
   await lab.shell(`helm uninstall holdfast -n holdfast
     ${KUBECTL} wait --for=delete --timeout=5m pods -l app.kubernetes.io/name=holdfast`);
@@ -133,7 +133,7 @@ t.test('a reinstall continues the cluster, and the backups stay', async (t) => {
 
 t.test('a backup restores, and Helm can still change the pods', async (t) => {
   const [id, token] = [await clusterId(), await takeToken(lab)];
-  t.match(await lab.follow(MAINTENANCE, 'Back up on a schedule', 5), /no fault/);
+  t.match(await lab.follow(MAINTENANCE, 'Back up on a schedule', 4), /no fault/);
   await lab.follow(MAINTENANCE, 'Restore the volumes', 2, 3, 4);
   await lab.shell('holdfast admin shorten-grace 0 --reason "the holders are stopped"');
   await lab.until(`[[ $(holdfast status) = *'5 of 5 up; serving;'* ]]`);

@@ -27,6 +27,15 @@ t.test('the released chart creates the cluster', { bail: true }, async (t) => {
   observer = await Observer.start(lab);
 });
 
+t.test('an upgrade with roll_out is rolled back, and no lease is lost', async (t) => {
+  await lab.follow('upgrading', 'Upgrade the pods', 1);
+  await lab.follow('upgrading', 'Roll out the new image', 1);
+  t.strictSame(await imagesOf(lab), [NEW, NEW, NEW]);
+  await lab.shell(block('upgrading', 'Return to the old image', 1).replace('REVISION', '1'));
+  t.strictSame(await imagesOf(lab), [OLD, OLD, OLD]);
+  await observer.assertUnharmed(t);
+});
+
 t.test("a pipeline's upgrade with --reuse-values loses no lease and no value", async (t) => {
   const token = await takeToken(lab);
   await lab.follow('upgrading', 'Upgrade the pods', 1);

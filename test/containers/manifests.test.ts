@@ -1,6 +1,7 @@
-/** The life of a cluster of three from the plain manifests, with the commands of the manual. */
+/** The life of a cluster of three from `helm template`, with the commands of the manual. */
 import t from 'tap';
 import {
+  createCertificates,
   createPrincipals,
   drainAll,
   KUBECTL,
@@ -17,19 +18,27 @@ import { block, Lab, tokenIn } from './lab.js';
 
 const lab = await Lab.kubernetes(t, 7);
 let observer: Observer;
+const RENDER = block('containers', 'Without a Helm release', 1);
+const APPLY = block('containers', 'Without a Helm release', 2);
+
+/** Renders the chart with a further value, and applies that. */
+const applyWith = (value: string) => lab.shell(RENDER.replace('nodes=3', `$&,${value}`) + APPLY);
 
 t.test('the cluster is created', { bail: true }, async (t) => {
-  await lab.follow('containers', 'The deployment files', 1);
-  await lab.follow('containers', 'Kubernetes without Helm', 1);
-  await lab.until(`[ $(${KUBECTL} get pods | grep -c Running) = 3 ]`);
-  await lab.follow('containers', 'Kubernetes without Helm', 2);
+  await createCertificates(lab);
+  await lab.shell(`kubectl create namespace holdfast
+    ${block('containers', 'Helm', 2).replace(/^.*?(?=kubectl)/s, '')}`);
+  await lab.follow('containers', 'Helm', 3);
+  await lab.shell(RENDER);
+  await lab.shell('kubectl apply -f kubernetes.yaml');
+  await lab.follow('containers', 'Helm', 4);
   await createPrincipals(lab);
   t.match(await untilHealthy(lab), '3 of 3 up');
   observer = await Observer.start(lab);
 });
 
 t.test('a second init keeps the token', async (t) => {
-  const init = block('containers', 'Kubernetes without Helm', 2);
+  const init = block('containers', 'Helm', 4);
   await t.rejects(lab.shell(init), /exists|already/);
   t.match(await lab.shell('holdfast auth whoami'), /root/);
 });
@@ -41,7 +50,8 @@ t.test('the example job and the canary run', async (t) => {
   const whoami = 'holdfast auth whoami --auth-token-file default-audience.token';
   await t.rejects(lab.shell(whoami), /another audience/);
   await lab.shell(block('maintenance', 'Run the canary', 1).split('\n').slice(0, 4).join('\n'));
-  await lab.follow(MAINTENANCE, 'Schedule the canary', 1, 2);
+  await lab.follow(MAINTENANCE, 'Schedule the canary', 1);
+  await applyWith('canary.enabled=true');
   t.match(await runCronJob(lab, 'holdfast', 'holdfast-canary'), /"complete":true/);
 });
 
@@ -59,7 +69,7 @@ t.test('a rolling restart with renewed certificates loses no lease', async (t) =
 
 t.test('applying an unchanged file restarts nothing', async (t) => {
   const before = await ofPods(lab, '.metadata.uid');
-  await lab.follow(MAINTENANCE, 'Change the pods', 2);
+  await lab.shell(APPLY);
   t.strictSame(await ofPods(lab, '.metadata.uid'), before);
 });
 
@@ -90,7 +100,9 @@ t.test('a machine is retired, and then one dies, and no lease is lost', async (t
 });
 
 t.test('without a majority, status names what is missing, and a backup restores', async (t) => {
-  t.match(await lab.follow(MAINTENANCE, 'Back up on a schedule', 1, 3, 4, 5), /no fault/);
+  await lab.follow(MAINTENANCE, 'Back up on a schedule', 1);
+  await applyWith('backup.enabled=true');
+  t.match(await lab.follow(MAINTENANCE, 'Back up on a schedule', 3, 4), /no fault/);
   const token = await takeToken(lab);
   const lost = ['holdfast-1', 'holdfast-2'];
   for (const pod of lost) await killMachine(lab, await machineOf(lab, pod));

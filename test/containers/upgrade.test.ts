@@ -22,7 +22,7 @@ const released = (page: string, heading: string, number: number) =>
 
 const lab = await Lab.kubernetes(t, 4);
 let observer: Observer;
-const ROLL_OUT = block('upgrading', 'Roll out the new image', 2);
+const ROLL_OUT = block('upgrading', 'Without a Helm release', 1);
 
 t.test('the cluster is created', { bail: true }, async (t) => {
   const archive = ['archive', '-o', `${lab.home}/files.tar`, `${RELEASE_COMMIT}:docs/deploy`];
@@ -40,9 +40,12 @@ t.test('the cluster is created', { bail: true }, async (t) => {
 
 t.test('an upgrade that sticks is taken back, and no lease is lost', async (t) => {
   await lab.follow('upgrading', 'Upgrade the pods', 1);
+  t.equal(await lab.shell('echo -n $level'), '12');
+  await lab.shell('may_stop holdfast-0');
+  t.match(await lab.shell('readiness_of holdfast-0'), /^\{"ready":true/);
   await rollOutUntilStuck(lab, ROLL_OUT);
   t.strictSame(await imagesOf(lab), [OLD, NEW, NEW]);
-  await lab.follow('upgrading', 'Return to the old image', 2);
+  await lab.follow('upgrading', 'Without a Helm release', 2);
   t.strictSame(await imagesOf(lab), [OLD, OLD, OLD]);
   await observer.assertUnharmed(t);
   await setNewImage(lab, await machineOf(lab, 'holdfast-1'), true);
@@ -54,7 +57,7 @@ t.test('the next attempt succeeds and is accepted, and no lease is lost', async 
   await lab.shell(ROLL_OUT);
   t.strictSame(await imagesOf(lab), [NEW, NEW, NEW]);
   t.ok((await limits()).includes('HOLDFAST_FEATURE_LEVEL_MAX'));
-  await lab.follow('upgrading', 'Accept the new image', 2);
+  await lab.follow('upgrading', 'Without a Helm release', 3);
   t.notOk((await limits()).includes('HOLDFAST_FEATURE_LEVEL_MAX'));
   t.ok((await takeToken(lab)) > token);
   await observer.assertUnharmed(t);

@@ -19,6 +19,7 @@ import { rowsPage } from './rows-reference.js';
 export async function generatedPages(): Promise<Map<string, string>> {
   const pages = new Map([
     ...publishedFiles(readResults()),
+    ['docs/deploy/chart/files/alerts.yml', readPage('docs/monitoring/alerts.yml')],
     [VIEWS_FILE, viewsSource()],
     [JAVA_SCHEMA_FILE, javaSchemaSource()],
   ]);

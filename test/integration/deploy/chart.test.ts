@@ -1,7 +1,6 @@
 /** What the chart generates and refuses. The group `containers` runs it on Kubernetes. */
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
-import path from 'node:path';
 import t from 'tap';
 import { parse } from 'yaml';
 import { SERVE_FLAGS } from '../../../src/cli/serve/flags.js';
@@ -9,15 +8,9 @@ import { SettingNumber } from '../../../src/schema/settings.js';
 import { SHUTDOWN_MS_MAX } from '../../../src/server/main.js';
 import { impairmentOf, quorumsOf } from '../../../src/views/tolerance.js';
 import { readPage } from '../../docs/markdown.js';
-import { projectFile } from '../../repo/paths.js';
-import { toolPath } from '../cluster/programs.js';
 import { CHART, helm, render, SWITCHES } from './helm.js';
 
-t.test('the plain manifests are those that the chart generates', async (t) => {
-  const words = [projectFile('src/tools/manifests.mjs'), '--check'];
-  const env = { ...process.env, HOLDFAST_TEST_TOOLS_BIN: path.dirname(toolPath('helm')) };
-  const { status, stderr } = spawnSync(process.execPath, words, { env, encoding: 'utf8' });
-  t.equal(status, 0, stderr);
+t.test('the chart passes helm lint', async (t) => {
   t.equal(helm('lint', SWITCHES).status, 0);
 });
 
@@ -130,16 +123,24 @@ t.test('a pod has time to stop, and nothing creates a cluster', async (t) => {
  * @param answers JavaScript for a text with a letter for each pod at the second `s`: ready, not
  *   ready, absent, silent, cut off from holdfast-1, or failing in DNS. With `F`, DNS fails for the
  *   cluster's own names too.
- * @param bodies what each pod answers, in place of a follower's fields
+ * @param bodies what each pod answers, in place of what follows from the letters
  */
-function check(nodes: number, answers: string, bodies: object[] = []): string {
+function check(nodes: number, answers: string, bodies: (object | null)[] = []): string {
   const world = `let ms = 0;
+    const { quorumsOf } = await import('${import.meta.resolve('../../../src/views/tolerance.js')}');
+    // The lowest pod that is ready leads.
+    const verdict = (letters, at) => {
+      const running = [...letters].flatMap((letter, each) => 'rc'.includes(letter)
+        ? { nodeId: each + 1, counters: { link_2: Number(letter !== 'c') } } : []);
+      const quorums = running[0]?.nodeId === +at + 1 ? quorumsOf(running, ${nodes}) : null;
+      return { quorums, unreached_voters: letters[at] === 'c' ? [2] : undefined };
+    };
     performance.now = () => ms;
     globalThis.setTimeout = (run, wait) => setImmediate(() => { ms += wait; run(); });
     globalThis.fetch = async (url) => {
       const s = ms / 1000, at = /holdfast-(\\d)/.exec(url)[1], letter = (${answers})[at] ?? 'a';
       const body = ${JSON.stringify(bodies)}[at];
-      const json = () => body ?? { unreached_voters: letter === 'c' ? [2] : undefined };
+      const json = () => body ?? verdict((${answers}), at);
       if ('rnc'.includes(letter)) return { ok: letter !== 'n', json };
       const dns = process.getBuiltinModule('node:dns').promises;
       dns.lookup = () => (letter === 'F' ? Promise.reject(new Error()) : Promise.resolve({}));
@@ -188,11 +189,12 @@ t.test('the check goes by the verdict of the nodes', async (t) => {
   t.equal(check(5, '"rrrrr"', reports(5, 1)), 'allowed after 25');
   t.match(check(5, '"rrrrr"', reports(5, 2)), /^Nothing/);
   t.match(check(5, '"rrrar"', reports(5, 1)), /^Nothing/);
-  t.match(check(3, '"rrr"', [...reports(2, 0), { quorums: null }]), /not count every pod/);
+  t.match(check(3, '"rrr"', [...reports(2, 0), { quorums: null }]), /no leader counts every pod/);
+  t.match(check(3, '"rrr"', [{}]), /no leader counts/, 'an unknown verdict allows nothing');
   t.match(check(3, '"rrr"', [{ unreached_voters: [4, 5] }]), /More than 3 nodes/);
   t.equal(check(3, '"rrn"'), 'allowed after 25', 'a bad value has broken the highest pod');
   t.match(
-    check(3, '"rrn"', [{}, {}, { impairment: 'disk_low' }]),
+    check(3, '"rrn"', [null, null, { impairment: 'disk_low' }]),
     /^Nothing/,
     'it would return, but low',
   );

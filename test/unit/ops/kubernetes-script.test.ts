@@ -1,8 +1,9 @@
 /** The guards of docs/deploy/kubernetes.sh, with a mock of kubectl. */
 import t, { type Test } from 'tap';
+import { WAITING_FOR_BOOTSTRAP } from '../../../src/server/bootstrap/waiting.js';
 import { codeBlocks, readPage } from '../../docs/markdown.js';
 import { projectFile } from '../../repo/paths.js';
-import { runScript } from './script-shell.js';
+import { REAL_DECISIONS, runScript, statusJson } from './script-shell.js';
 
 /** Runs `exec` here, prints the file `pods` for `get pods`, and fails for the pod DEAD. */
 const KUBECTL = `[ "$1" != -n ] || shift 2
@@ -12,14 +13,15 @@ case $1 in
   get) [ "$2" != pods ] || cat pods ;;
   *) echo "kubectl $*" ;;
 esac`;
-const HOLDFAST = `[ "$*" != "status --json" ] || exec cat status
+const HOLDFAST = `${REAL_DECISIONS}
+[ "$*" != "status --json" ] || exec cat status
 printf '%s|' "$HOLDFAST_AUTH_TOKEN" "$@"`;
 const READY = 'r1,true,True,';
 
 function run(t: Test, script: string, pods = [READY, READY, READY], status: object = {}) {
   const directory = t.testdir({
     pods: pods.map((state, at) => `holdfast-${at},${state}\n`).join(''),
-    status: JSON.stringify({ voters: pods.length, missing: [], detached: [], ...status }),
+    status: JSON.stringify(statusJson(status)),
     'root.token': 'root\n',
     'worker.token': 'worker\n',
   });
@@ -52,20 +54,29 @@ t.test('a pod may stop only if a majority serves without it', async (t) => {
   const mayStop = (pods: string[], status = {}) =>
     run(t, 'may_stop holdfast-2', pods, status).status === 0;
   t.ok(mayStop(three));
-  t.ok(mayStop(three, { missing: [{ node_id: 3 }] }));
-  t.notOk(mayStop(three, { missing: [{ node_id: 1 }] }));
-  t.notOk(mayStop(three, { impaired: [{ node_id: 2 }] }));
-  t.notOk(mayStop(three, { broken_links: [{ from: 1, to: 2 }] }));
-  t.ok(mayStop(three, { broken_links: [{ from: 3, to: 2 }] }));
   t.notOk(mayStop([READY, `${READY}2027-01-01T00:00:00Z`, READY]), 'another is about to stop');
-  t.ok(mayStop([...three, READY, READY], { missing: [{ node_id: 1 }] }));
-  t.ok(mayStop(three, { quorums: [[1, 2]], impaired: [{ node_id: 1 }] }), 'the verdict decides');
+  t.ok(mayStop(three, { quorums: [[1, 2]], healthy: false }));
   t.notOk(mayStop(three, { quorums: [[1, 3]] }));
+  t.notOk(mayStop(three, { quorums: undefined }), 'the answer is unknown');
 });
 
-t.test('with a low disk, roll_out replaces only a pod that may stop', async (t) => {
+t.test('without the command on this machine, nothing is held, stopped or deleted', async (t) => {
+  const calls = [
+    'roll_out',
+    'may_stop holdfast-1',
+    'start_again',
+    'allow_joining',
+    'admit_pod a b',
+  ];
+  for (const call of calls) {
+    const { status, stdout, stderr } = run(t, `echo 'exit 64' > bin/holdfast; ${call}`);
+    t.strictSame([status, stdout], [64, ''], call);
+    t.match(stderr, 'needs the holdfast command');
+  }
+});
+
+t.test('roll_out needs a healthy cluster, or a low disk and a pod that may stop', async (t) => {
   const mocks = `sleep() { SECONDS=$((SECONDS + 600)); }
-    holdfast() { [[ $* = *json ]] && cat status || ! echo low on disk space; }
     eval "real_$(declare -f in_namespace)"
     in_namespace() {
       case "$1 $2" in
@@ -75,10 +86,16 @@ t.test('with a low disk, roll_out replaces only a pod that may stop', async (t) 
     }
     evict_pod() { true; }
     echo() { builtin echo "$@"; [[ $* != replacing* ]] || exit; }`;
-  const replaced = (quorums: number[][]) =>
-    run(t, `${mocks}; replace_outdated_pods`, undefined, { quorums }).stdout;
-  t.match(replaced([[1, 3]]), /^replacing holdfast-1\n/);
-  t.notMatch(replaced([]), 'replacing');
+  const replaced = (status: object) =>
+    run(t, `${mocks}; replace_outdated_pods`, undefined, status).stdout;
+  const low = { healthy: false, nodes: [{ reachable: true, counters: { disk_low: 1 } }] };
+  t.equal(replaced({}), 'replacing holdfast-2\n');
+  t.equal(replaced({ ...low, quorums: [[1, 3]] }), 'replacing holdfast-1\n');
+  t.notMatch(replaced({ ...low, quorums: [] }), 'replacing');
+  t.match(
+    replaced({ healthy: false, missing: [{ node_id: 1 }] }),
+    'may not stop now: node 1 is missing',
+  );
 });
 
 t.test('roll_out refuses a command that its hold would not cover', async (t) => {
@@ -144,14 +161,16 @@ t.test('init is refused if a zone has a majority that it need not have', async (
 });
 
 t.test('a claim counts as unused only on evidence', async (t) => {
-  const unused = (reason: string) => {
+  const unused = (answer: string) => {
     const claims = 'data-holdfast-0,v data-holdfast-1, holdfast-backups,w';
-    const mocks = `in_namespace() { printf '%s\\n' ${claims}; }; reason_of() { echo ${reason}; }`;
+    const mocks = `in_namespace() { printf '%s\\n' ${claims}; }; 
+      readiness_of() { echo '${answer}'; }`;
     const { status, stdout } = run(t, `${mocks}; unused_claims`);
     return status === 0 ? stdout : 'refused';
   };
-  t.equal(unused('waiting for bootstrap'), 'data-holdfast-0\ndata-holdfast-1\n');
-  for (const reason of ['', 'no leader', 'waiting to be added']) t.equal(unused(reason), 'refused');
+  const body = (reason: string) => JSON.stringify({ ready: false, reason });
+  t.equal(unused(body(WAITING_FOR_BOOTSTRAP)), 'data-holdfast-0\ndata-holdfast-1\n');
+  for (const answer of ['', body('no leader is known')]) t.equal(unused(answer), 'refused');
 });
 
 t.test('a new start deletes claims only where it has checked them', async (t) => {
@@ -182,10 +201,11 @@ t.test('no procedure checks in one namespace and acts in another', async (t) => 
 });
 
 t.test('admit_pod takes the last request of a log', async (t) => {
+  const flags = `3 --disk ${'ab'.repeat(16)} --peer a:1 --client a:2`;
   const notice = (verb: string) =>
-    `echo 'holdfast: waiting to be added: holdfast member ${verb} 3 --disk ab --reason …'`;
+    `echo 'holdfast: waiting to be added: holdfast member ${verb} ${flags} --reason …'`;
   const mock = `in_namespace() { [ "$1" != logs ] || { ${notice('add')}; ${notice('replace')}; }; }
-    holdfast() { echo "$@"; }`;
+    holdfast() { if [ "$1" = decide ]; then command holdfast "$@"; else echo "$@"; fi; }`;
   const { stdout } = run(t, `${mock}; admit_pod holdfast-2 why`);
-  t.match(stdout, /join\nmember replace 3 --disk ab --catch-up 10m --reason why\n$/);
+  t.match(stdout, `join\nmember replace ${flags} --catch-up 10m --reason why\n`);
 });

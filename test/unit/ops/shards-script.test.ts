@@ -7,21 +7,21 @@ import { openLog } from '../../../src/storage/log/log.js';
 import { blocksOf } from '../../integration/deploy/site.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 import { projectFile } from '../../repo/paths.js';
-import { HOLDFAST, runScript } from './script-shell.js';
+import { HOLDFAST, REAL_DECISIONS, runScript, statusJson } from './script-shell.js';
 
 /** A script gets this path wrong if it splits it, or fails to quote it. */
 const PLACE = "ssd 2/it's $HOME & *";
 
 /** Nodes 1, 2 and 4 are members. */
 const STATUS = JSON.stringify({
-  leader: 1,
+  ...statusJson(),
   nodes: [
     { node_id: 1, counters: { http_port: 8080 } },
     { node_id: 2, counters: { http_port: 0 } },
-    { node_id: 4 },
+    { node_id: 4, reachable: false },
   ].map((node) => ({
-    ...node,
     reachable: true,
+    ...node,
     members: [
       [1, 'holdfast-1:7401'],
       [2, 'holdfast-2:7401'],
@@ -89,9 +89,13 @@ t.test('tokens that are ahead of the clock stop no script, and other failures do
 });
 
 t.test('an upgrade is not prepared while a shard is below the floor', async (t) => {
-  const shard = (level: number) => ({ nodes: [{ feature_level: level }, { reachable: false }] });
+  const shard = (level: number) =>
+    statusJson({ nodes: [{ reachable: true, feature_level: level }, { reachable: false }] });
   const status = { shards: [shard(FEATURE_LEVEL_FLOOR), shard(FEATURE_LEVEL_FLOOR - 1)] };
-  const programs = { holdfast: `echo '${JSON.stringify(status)}'`, ssh: 'echo ssh' };
+  const programs = {
+    holdfast: `${REAL_DECISIONS}\necho '${JSON.stringify(status)}'`,
+    ssh: 'echo ssh',
+  };
   const end = runScript(deployment(t), 'bash upgrade.sh prepare', programs);
   const stderr = new RegExp(
     `need level ${FEATURE_LEVEL_FLOOR}.*older-versions.md.*No node was`,
@@ -153,4 +157,15 @@ t.test('a rolling restart asks each node at the HTTP address that it has', async
   const curl = 'for url; do :; done; echo "$url" >> urls';
   const { stdout } = runScript(directory, script, { ...MOCKS, curl });
   t.equal(stdout, 'http://holdfast-1:8080/readyz\nhttp://[fd00::4]:7501/readyz\n');
+});
+
+t.test('disk-id.sh reads the request of a joining node, and gives up without one', async (t) => {
+  const id = '0f'.repeat(16);
+  const request = `holdfast member replace 3 --disk ${id} --peer a:1 --client a:2 --reason …`;
+  // Only a pause moves the clock of the script.
+  const script =
+    'unset SECONDS; SECONDS=0; sleep() { SECONDS=$((SECONDS + 200)); }; . ./disk-id.sh a';
+  const run = (log: string) => runScript(t.testdir({ log }), script, { ssh: 'cat log' });
+  t.equal(run(`{"msg":"waiting to be added: ${request}"}`).stdout, `${id}\n`);
+  matchExactly(t, run(`disk ${id}`), { status: 1, stdout: '', stderr: /not waiting to be added/ });
 });

@@ -1,5 +1,7 @@
 // Decides whether Kubernetes may begin a rollout, which stops the highest pod even if another is
 // down. It may if a majority carries on without each pod, or if the cluster does not serve anyway.
+// The leader names those majorities. This is a program of the chart, and not a holdfast command,
+// because a pipeline that goes back runs it in the image of the previous release.
 //
 // A pod that is told to stop stays ready for 5 s, and a rollout that is under way waits 10 s between
 // pods. So with three nodes, all can look ready for about 18 s although one is about to go. Unless
@@ -12,14 +14,6 @@ const PAGE = 'docs/operations/maintenance-kubernetes.md';
 
 const nodes = Number(process.env.NODES);
 const ids = Array.from({ length: nodes }, (_, at) => at + 1);
-
-// `npm run manifests` copies this function here.
-function mayStop(stopped, { quorums, voters, faulty, links }) {
-  if (quorums) return quorums.some((nodes) => !nodes.some((id) => stopped.includes(id)));
-  const out = new Set([...stopped, ...faulty]);
-  for (const { from, to } of links) if (!out.has(from)) out.add(to);
-  return voters - out.size > voters / 2;
-}
 
 /** @type {() => Promise<boolean>} */
 function isClusterDnsUp() {
@@ -63,8 +57,8 @@ function verdictOf(pods) {
   const unready = pods.filter(({ state }) => state !== 'ready').map(({ id }) => id);
   const faulty = pods.filter(({ impairment }) => impairment).map(({ id }) => id);
   const [leader] = pods.filter(({ quorums }) => quorums).sort((a, b) => b.term - a.term);
-  const cluster = { quorums: leader?.quorums, voters: nodes, faulty, links: linksOf(pods) };
-  const allows = (...stopped) => mayStop([...unready, ...stopped], cluster);
+  const allows = (...stopped) =>
+    leader?.quorums.some((all) => !all.some((id) => [...unready, ...stopped].includes(id)));
   if (ids.every((first) => ids.every((second) => allows(first, second)))) return 'two';
   if (ids.every((id) => allows(id))) return 'one';
   // This is the state after a bad value. Kubernetes replaces that pod first, and waits for it.
@@ -82,7 +76,7 @@ function faultsOf(pods) {
   });
   const describe = ({ from, to }) => `holdfast-${from - 1} cannot reach holdfast-${to - 1}`;
   const faults = [...own, ...linksOf(pods).map(describe)];
-  return faults.length > 0 ? faults : ['the leader does not count every pod as a voter'];
+  return faults.length > 0 ? faults : ['no leader counts every pod as a voter'];
 }
 
 /** @type {(text: string) => never} */

@@ -26,7 +26,6 @@ spec:
           env:
             - { name: NODES, value: {{ include "holdfast.nodes" . | quote }} }
             - { name: DOMAIN, value: {{ include "holdfast.domain" . }} }
-          # The script is part of the chart, so that it also runs in the image of an earlier release.
           command: [tini, --, node, --input-type=module, --eval]
           args:
             - |
