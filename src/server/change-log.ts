@@ -1,5 +1,5 @@
 /** Writes one log line for each change of this node's role, leader, readiness and membership. */
-import { whyNotReady } from '../gateway/http/node-routes.js';
+import { whyNotReady } from '../gateway/http/routes/node-routes.js';
 import type { Logger } from '../observe/logger.js';
 import type { Health } from '../replica/read/health.js';
 import { IMPAIRMENTS } from '../views/tolerance.js';

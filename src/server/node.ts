@@ -10,7 +10,7 @@ import { MemberPoll } from '../gateway/health/member-poll.js';
 import { dashboardAssets } from '../gateway/http/dashboard-assets.js';
 import type { HttpEngine } from '../gateway/http/engines/engine.js';
 import { type GatewayReplica, HttpGateway } from '../gateway/http/http-gateway.js';
-import { whyNotReady, whyNotServing } from '../gateway/http/node-routes.js';
+import { whyNotReady, whyNotServing } from '../gateway/http/routes/node-routes.js';
 import type { ConnectionHandlers } from '../net/client-socket.js';
 import type { PeerServer } from '../net/peers/peer-server.js';
 import { TcpServer } from '../net/tcp-server.js';

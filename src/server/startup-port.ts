@@ -2,10 +2,11 @@
  * Serves the HTTP port while a node starts or waits for its cluster: /livez is 200, and other
  * requests 503. The gateway then takes over the same listener, so that no probe is ever refused.
  */
-import { answerError, answerJson } from '../gateway/http/answer.js';
+
 import type { HttpEngine, HttpHandlers, HttpServer } from '../gateway/http/engines/engine.js';
-import { isEventSource } from '../gateway/http/event-source.js';
-import type { HttpCall } from '../gateway/http/http-call.js';
+import { answerError, answerJson } from '../gateway/http/requests/answer.js';
+import { isEventSource } from '../gateway/http/requests/event-source.js';
+import type { HttpCall } from '../gateway/http/requests/http-call.js';
 import { AGE_MS_UNKNOWN } from '../limits.js';
 import { ErrorCode } from '../schema/errors.js';
 import type { Endpoint } from '../wire/client/transport.js';

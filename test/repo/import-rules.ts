@@ -57,6 +57,21 @@ export const replicaLayers: readonly (readonly string[])[] = [
   ['state', 'timers', 'turn', 'replica'],
 ];
 
+/** The directories and files of src/gateway, in the same way. */
+export const gatewayLayers: readonly (readonly string[])[] = [
+  ['limits'],
+  ['upstream'],
+  ['health'],
+  ['http/api'],
+  ['http/requests'],
+  ['http/engines'],
+  ['http/routes'],
+  ['http/streams'],
+  ['shards'],
+  ['http/batches'],
+  ['http/http-gateway', 'http/dashboard-assets'],
+];
+
 /** Single files that a part may import beyond its reach. The client package must stay small. */
 const singleFiles: Record<string, readonly string[]> = {
   client: ['^src/net/(dial|bearer-token|key-set|name-(lookup|servers)|tls/pem-text)\\.ts$'],
@@ -86,12 +101,12 @@ function downhillRules(): IForbiddenRuleType[] {
   return rules;
 }
 
-function replicaRules(): IForbiddenRuleType[] {
-  const pathOf = (names: readonly string[]): string => `^src/replica/(${names.join('|')})[./]`;
-  return replicaLayers.map((layer, at) =>
-    rule(`replica-${layer[0]}-imports-downhill`, pathOf(layer), {
-      path: '^src/replica/',
-      pathNot: pathOf(replicaLayers.slice(0, at + 1).flat()),
+function layerRules(part: string, layers: readonly (readonly string[])[]): IForbiddenRuleType[] {
+  const pathOf = (names: readonly string[]): string => `^src/${part}/(${names.join('|')})[./]`;
+  return layers.map((layer, at) =>
+    rule(`${part}-${layer[0]}-imports-downhill`, pathOf(layer), {
+      path: `^src/${part}/`,
+      pathNot: pathOf(layers.slice(0, at + 1).flat()),
     }),
   );
 }
@@ -99,7 +114,8 @@ function replicaRules(): IForbiddenRuleType[] {
 /** The rules as dependency-cruiser takes them. */
 export const importRules: IForbiddenRuleType[] = [
   ...downhillRules(),
-  ...replicaRules(),
+  ...layerRules('replica', replicaLayers),
+  ...layerRules('gateway', gatewayLayers),
   rule('dial-fits-the-client', '^src/net/(dial|name-.*)\\.ts$', {
     path: '^src/',
     pathNot: '^src/(wire/|net/name-)',

@@ -1,7 +1,14 @@
 /** The rules for imports hold in the product, and each of them refuses a planted violation. */
 
 import t from 'tap';
-import { brokenRules, reach, readImports, replicaLayers, sharedPackages } from './import-rules.js';
+import {
+  brokenRules,
+  gatewayLayers,
+  reach,
+  readImports,
+  replicaLayers,
+  sharedPackages,
+} from './import-rules.js';
 import { matchExactly } from './match-exactly.js';
 import { projectRoot } from './paths.js';
 
@@ -29,6 +36,13 @@ t.test('the layers of the replica list exactly its parts', async (t) => {
     ({ source }) => /^src\/replica\/([^./]+)/.exec(source)?.[1] ?? [],
   );
   t.strictSame([...new Set(parts)].sort(), replicaLayers.flat().sort());
+});
+
+t.test('the layers of the gateway list exactly its parts', async (t) => {
+  const parts = result.modules.flatMap(
+    ({ source }) => /^src\/gateway\/((?:http\/)?[^./]+)/.exec(source)?.[1] ?? [],
+  );
+  t.strictSame([...new Set(parts)].sort(), gatewayLayers.flat().sort());
 });
 
 const planted = {

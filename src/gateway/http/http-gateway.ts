@@ -12,13 +12,10 @@ import { CONNECTIONS_MAX } from '../../replica/limits.js';
 import { isOperating } from '../../replica/quotas/operator-reserve.js';
 import { ErrorCode } from '../../schema/errors.js';
 import { HTTP_STREAMS_MAX } from '../limits.js';
-import type { SyncingReplica } from '../shards/await-shards.js';
 import { acceptHop } from '../shards/hop.js';
 import { answerMap } from '../shards/map-route.js';
 import { ShardRouter, type ShardRouterOptions } from '../shards/shard-router.js';
-import type { ResultsReplica } from '../upstream/paced-callers.js';
 import type { LeaderAwareReplica } from '../upstream/upstream-pool.js';
-import { answerBad, answerError, answerFull, answerNoRoute, type NodeInfo } from './answer.js';
 import {
   BadParameter,
   NO_VALUES,
@@ -27,30 +24,39 @@ import {
   type Values,
 } from './api/requests.js';
 import { HttpHeader, pathParameter, type Route, WEBSOCKET_PATH } from './api/route.js';
-import { Authentication, type GatedReplica, type HttpCaller } from './authentication.js';
-import { type BatchHost, type BatchMeter, BatchRoute } from './batch-route.js';
-import { cancelMany } from './cancel-many.js';
-import { cancelSequences } from './cancel-sequences.js';
-import { ClusterHeader, OTHER_CLUSTER } from './cluster-header.js';
+import { type BatchHost, type BatchMeter, BatchRoute } from './batches/batch-route.js';
+import { cancelMany } from './batches/cancel-many.js';
+import { cancelSequences } from './batches/cancel-sequences.js';
 import type { HttpServer, SocketListener } from './engines/engine.js';
-import { isEventSource } from './event-source.js';
-import { FrameSocket } from './frame-socket.js';
-import { HelloTimeouts } from './hello-timeouts.js';
-import type { Headers, HttpCall } from './http-call.js';
-import { isJson, parseJson } from './json-body.js';
+import {
+  answerBad,
+  answerError,
+  answerFull,
+  answerNoRoute,
+  type NodeInfo,
+} from './requests/answer.js';
+import { Authentication, type GatedReplica, type HttpCaller } from './requests/authentication.js';
+import { ClusterHeader, OTHER_CLUSTER } from './requests/cluster-header.js';
+import { isEventSource } from './requests/event-source.js';
+import type { Headers, HttpCall } from './requests/http-call.js';
+import { isJson, parseJson } from './requests/json-body.js';
+import { OriginPolicy } from './requests/origin.js';
+import type { ResultsReplica } from './requests/paced-callers.js';
+import { failCall } from './requests/request-errors.js';
+import { tokenOf } from './requests/request-head.js';
+import { matchRoute } from './requests/route-match.js';
+import type { SyncingReplica } from './routes/await-shards.js';
 import {
   type InspectedReplica,
   type MetricsText,
   NodeRoutes,
   type NodeRoutesOptions,
-} from './node-routes.js';
-import { type OperationMeter, OperationRoutes } from './operation-routes.js';
-import { OriginPolicy } from './origin.js';
-import { failCall } from './request-errors.js';
-import { tokenOf } from './request-head.js';
-import { matchRoute } from './route-match.js';
-import type { WaitingReplica } from './session-stream.js';
-import { isStreamed, StreamRoutes } from './stream-routes.js';
+} from './routes/node-routes.js';
+import { type OperationMeter, OperationRoutes } from './routes/operation-routes.js';
+import { FrameSocket } from './streams/frame-socket.js';
+import { HelloTimeouts } from './streams/hello-timeouts.js';
+import type { WaitingReplica } from './streams/session-stream.js';
+import { isStreamed, StreamRoutes } from './streams/stream-routes.js';
 
 /** What the gateway uses of the replica. */
 export interface GatewayReplica

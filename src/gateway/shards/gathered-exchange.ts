@@ -5,9 +5,9 @@
  */
 import { liveShards, shardName } from '../../schema/shards/layout.js';
 import type { Json } from '../../views/event-json.js';
-import type { HttpCaller } from '../http/authentication.js';
-import { type HttpCall, NO_ROUTING } from '../http/http-call.js';
-import { deadlineOf } from '../http/request-head.js';
+import type { HttpCaller } from '../http/requests/authentication.js';
+import { type HttpCall, NO_ROUTING } from '../http/requests/http-call.js';
+import { deadlineOf } from '../http/requests/request-head.js';
 import type { Hop, HopReply } from './hop.js';
 import { RoutingError } from './placement.js';
 import type { HopFailure } from './remote-hops.js';

@@ -4,11 +4,11 @@
  */
 import { PassThrough, type Readable } from 'node:stream';
 import type { Json } from '../../views/event-json.js';
-import type { NodeInfo } from '../http/answer.js';
 import { HttpHeader } from '../http/api/route.js';
-import { type Headers, HttpCall, type Routing } from '../http/http-call.js';
-import { parseJson } from '../http/json-body.js';
-import { RequestHead } from '../http/request-head.js';
+import type { NodeInfo } from '../http/requests/answer.js';
+import { type Headers, HttpCall, type Routing } from '../http/requests/http-call.js';
+import { parseJson } from '../http/requests/json-body.js';
+import { RequestHead } from '../http/requests/request-head.js';
 
 export interface Hop {
   readonly method: string;

@@ -9,8 +9,8 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { assert } from '../../collections/assert.js';
 import { isBeyondShare } from '../../replica/quotas/share.js';
-import type { HttpCall } from '../http/http-call.js';
-import { deadlineOf } from '../http/request-head.js';
+import type { HttpCall } from '../http/requests/http-call.js';
+import { deadlineOf } from '../http/requests/request-head.js';
 import { HTTP_BATCH_PROXIED_MAX, HTTP_BATCH_PROXIED_QUEUED_MAX } from '../limits.js';
 
 /**

@@ -10,9 +10,9 @@ import { liveShards, shardName } from '../../schema/shards/layout.js';
 import { ownershipOf, summaryOf, tableOf, tablesUnder } from '../../schema/shards/table.js';
 import type { Json } from '../../views/event-json.js';
 import { shownPrefix } from '../../wire/client/shard-map.js';
-import { answerBad, answerError, answerJson, type NodeInfo } from '../http/answer.js';
 import { BadParameter, isName, readQuery } from '../http/api/requests.js';
-import type { Authentication } from '../http/authentication.js';
+import { answerBad, answerError, answerJson, type NodeInfo } from '../http/requests/answer.js';
+import type { Authentication } from '../http/requests/authentication.js';
 import { concerns } from './placement.js';
 import type { Arrival } from './shard-router.js';
 

@@ -9,7 +9,7 @@ import { liveShards, MAIN, shardName, shardNumbered } from '../../schema/shards/
 import { ownershipOf, runsOf, summaryUnder, type Table } from '../../schema/shards/table.js';
 import type { Json } from '../../views/event-json.js';
 import type { Route } from '../http/api/route.js';
-import type { HttpCall } from '../http/http-call.js';
+import type { HttpCall } from '../http/requests/http-call.js';
 import type { RoutedRequest } from './routed-request.js';
 
 export interface Destination {

@@ -4,7 +4,7 @@
  */
 import http from 'node:http';
 import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
-import { parseJson } from '../http/json-body.js';
+import { parseJson } from '../http/requests/json-body.js';
 import {
   HOP_IDLE_MS,
   PROBE_FAILURES,

@@ -14,7 +14,7 @@ import { openNodeSocket, type PeerCredentials } from '../../net/peers/node-socke
 import type { ShardRecord } from '../../schema/shards/layout.js';
 import { type Endpoint, formatEndpoint, parseEndpoint } from '../../wire/client/transport.js';
 import { HttpHeader } from '../http/api/route.js';
-import type { HttpCall } from '../http/http-call.js';
+import type { HttpCall } from '../http/requests/http-call.js';
 import {
   FORWARD_SLACK_MS,
   HOP_CONNECT_MS,

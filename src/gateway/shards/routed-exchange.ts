@@ -11,8 +11,8 @@ import { type ShardRecord, shardName, shardNumbered } from '../../schema/shards/
 import { ownershipOf } from '../../schema/shards/table.js';
 import { HttpHeader } from '../http/api/route.js';
 import { takesEpoch } from '../http/api/shard-parameters.js';
-import type { HttpCaller } from '../http/authentication.js';
-import { type HttpCall, NO_ROUTING } from '../http/http-call.js';
+import type { HttpCaller } from '../http/requests/authentication.js';
+import { type HttpCall, NO_ROUTING } from '../http/requests/http-call.js';
 import { HOP_PAUSE_MS, HOP_PAUSE_MS_MAX, HOPS_AT_ONCE } from '../limits.js';
 import { type Hop, type HopError, type HopReply, localHop } from './hop.js';
 import { type Destination, missingShard, RoutingError } from './placement.js';

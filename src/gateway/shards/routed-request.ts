@@ -7,12 +7,12 @@ import { NAME_BYTES_MAX } from '../../limits.js';
 import { BadParameter, isCount, isName } from '../http/api/requests.js';
 import { HttpHeader, pathParameter, type Route } from '../http/api/route.js';
 import { takesEpoch, takesName } from '../http/api/shard-parameters.js';
-import { EVENT_STREAM } from '../http/event-source.js';
-import type { HttpCall } from '../http/http-call.js';
-import { KEY_WITH_SEQUENCE } from '../http/idempotency-key.js';
-import { isJson, parseJson } from '../http/json-body.js';
-import { isStreamed } from '../http/stream-routes.js';
-import { hopAgentOf } from '../upstream/paced-callers.js';
+import { EVENT_STREAM } from '../http/requests/event-source.js';
+import type { HttpCall } from '../http/requests/http-call.js';
+import { KEY_WITH_SEQUENCE } from '../http/requests/idempotency-key.js';
+import { isJson, parseJson } from '../http/requests/json-body.js';
+import { hopAgentOf } from '../http/requests/paced-callers.js';
+import { isStreamed } from '../http/streams/stream-routes.js';
 import type { Hop } from './hop.js';
 import { splitId } from './ids.js';
 

@@ -13,6 +13,11 @@ import { isBeyondShare } from '../../replica/quotas/share.js';
 import { ErrorCode } from '../../schema/errors.js';
 import { liveShards, shardName } from '../../schema/shards/layout.js';
 import { type OtherShard, summed } from '../../views/summed-principals.js';
+import { BadParameter } from '../http/api/requests.js';
+import { HttpHeader, type Route } from '../http/api/route.js';
+import { namesShard, scopeOf } from '../http/api/route-scopes.js';
+import { takesName, takesShard } from '../http/api/shard-parameters.js';
+import type { SocketListener } from '../http/engines/engine.js';
 import {
   answerError,
   answerJson,
@@ -20,20 +25,15 @@ import {
   answerOverloaded,
   NO_MAP_YET,
   type NodeInfo,
-} from '../http/answer.js';
-import { BadParameter } from '../http/api/requests.js';
-import { HttpHeader, type Route } from '../http/api/route.js';
-import { namesShard, scopeOf } from '../http/api/route-scopes.js';
-import { takesName, takesShard } from '../http/api/shard-parameters.js';
-import type { Authentication, HttpCaller } from '../http/authentication.js';
-import type { SocketListener } from '../http/engines/engine.js';
-import type { HttpCall } from '../http/http-call.js';
-import { keyFault } from '../http/idempotency-key.js';
-import type { InspectedReplica } from '../http/node-routes.js';
-import type { OperationRoutesOptions } from '../http/operation-routes.js';
-import { deadlineOf } from '../http/request-head.js';
-import { SocketSink } from '../http/sinks.js';
-import { beginSse } from '../http/stream-routes.js';
+} from '../http/requests/answer.js';
+import type { Authentication, HttpCaller } from '../http/requests/authentication.js';
+import type { HttpCall } from '../http/requests/http-call.js';
+import { keyFault } from '../http/requests/idempotency-key.js';
+import { deadlineOf } from '../http/requests/request-head.js';
+import type { InspectedReplica } from '../http/routes/node-routes.js';
+import type { OperationRoutesOptions } from '../http/routes/operation-routes.js';
+import { SocketSink } from '../http/streams/sinks.js';
+import { beginSse } from '../http/streams/stream-routes.js';
 import {
   HOPS_LASTING_SHARE,
   HOPS_WATCHES_SHARE,

@@ -5,7 +5,7 @@
 import type { Readable } from 'node:stream';
 import { WATCH_PROGRESS_MS } from '../../limits.js';
 import type { Json } from '../../views/event-json.js';
-import type { EventSink } from '../http/event-stream.js';
+import type { EventSink } from '../http/streams/event-stream.js';
 
 const MESSAGE = /^(?:id: (\d+)\n)?event: (\w+)\ndata: ([^\n]*)$/;
 /** A WebSocket does not report when its backlog has drained. */

@@ -14,7 +14,7 @@ import { decodeReplies, type Reply } from '../../wire/client/reply-decoder.js';
 import { encodeRequest } from '../../wire/client/request.js';
 import { OutBuffer } from '../../wire/msgpack/out-buffer.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
-import { inReplica } from '../http/request-errors.js';
+import { inReplica } from './in-replica.js';
 import { Upstream } from './upstream.js';
 import type { UpstreamCaller } from './upstream-caller.js';
 

@@ -9,7 +9,6 @@ import { ErrorCode } from '../../schema/errors.js';
 import { PendingRequests, type ReplyHandler } from '../../wire/client/pending-requests.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
-import type { HttpCall } from '../http/http-call.js';
 import { FORWARD_SLACK_MS, HTTP_ATTACHED_MAX } from '../limits.js';
 
 /** The receiver of a request's replies. */
@@ -22,33 +21,6 @@ export interface Caller {
 
 /** Discards the replies. */
 export const NOBODY: Caller = { onReply: () => undefined, onLost: () => undefined };
-
-/**
- * Contains a caller's exceptions, which must not break the replica's turn or a shared connection.
- */
-export function guarded(call: HttpCall, caller: Caller): Caller {
-  return new GuardedCaller(call, caller);
-}
-
-class GuardedCaller implements Caller {
-  constructor(
-    private readonly call: HttpCall,
-    private readonly caller: Caller,
-  ) {}
-
-  onReply(reply: Reply): void {
-    // This runs for every operation, so it makes no closure for `guard`.
-    try {
-      this.caller.onReply(reply);
-    } catch (error) {
-      this.call.onError(error);
-    }
-  }
-
-  onLost(mayHaveTakenEffect: boolean): void {
-    this.call.guard(() => this.caller.onLost(mayHaveTakenEffect));
-  }
-}
 
 export interface Waiting {
   caller: Caller;

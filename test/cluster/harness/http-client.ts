@@ -7,7 +7,7 @@ import http from 'node:http';
 import https from 'node:https';
 import type { ValidateFunction } from 'ajv';
 import { Ajv2020 } from 'ajv/dist/2020.js';
-import { matchRoute } from '../../../src/gateway/http/route-match.js';
+import { matchRoute } from '../../../src/gateway/http/requests/route-match.js';
 import { withExactSchemas } from './exact-schemas.js';
 
 export interface HttpAnswer {

@@ -44,7 +44,7 @@ export const HOLES: readonly Plant[] = [
   ],
   [
     'a stream is opened for anyone',
-    'gateway/http/stream-routes.ts',
+    'gateway/http/streams/stream-routes.ts',
     'if (!this.authentication.authorize(call, caller, need)) return null;',
     '',
     /^observe name out\/ as only-watch, SSE.*: allowed/,

@@ -1,6 +1,6 @@
 /** A node that has committed more than its leader has. */
 import t, { type Test } from 'tap';
-import { whyNotServing } from '../../../src/gateway/http/node-routes.js';
+import { whyNotServing } from '../../../src/gateway/http/routes/node-routes.js';
 import { CommandKind, Commands } from '../../../src/schema/commands.js';
 import { OutcomeCode } from '../../../src/schema/errors.js';
 import { MembersAction } from '../../../src/schema/events.js';

@@ -1,6 +1,6 @@
 /** What nodes report of slow and reverted disks, and what the membership makes of them. */
 import t, { type Test } from 'tap';
-import { whyNotReady, whyNotServing } from '../../../src/gateway/http/node-routes.js';
+import { whyNotReady, whyNotServing } from '../../../src/gateway/http/routes/node-routes.js';
 import { OutcomeCode } from '../../../src/schema/errors.js';
 import { MembersAction } from '../../../src/schema/events.js';
 import type { SimNode } from '../sim-cluster.js';

@@ -1,7 +1,7 @@
 /** Items of batches that go to another shard. */
 import { setImmediate as turn } from 'node:timers/promises';
 import t, { type Test } from 'tap';
-import type { HttpCall } from '../../../src/gateway/http/http-call.js';
+import type { HttpCall } from '../../../src/gateway/http/requests/http-call.js';
 import {
   HTTP_BATCH_ITEMS_MAX,
   HTTP_BATCH_PROXIED_MAX,

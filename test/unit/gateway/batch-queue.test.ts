@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { setImmediate as turn } from 'node:timers/promises';
 import t, { type Test } from 'tap';
-import { BatchQueue } from '../../../src/gateway/http/batch-queue.js';
+import { BatchQueue } from '../../../src/gateway/http/batches/batch-queue.js';
 import {
   HTTP_BATCH_ITEMS_MAX,
   HTTP_BATCH_RUNNING_MAX,

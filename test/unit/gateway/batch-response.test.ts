@@ -1,8 +1,8 @@
 /** The body of a batch's answer. */
 import t from 'tap';
-import { BatchResponse } from '../../../src/gateway/http/batch-response.js';
-import { HttpCall, type ResponsePort } from '../../../src/gateway/http/http-call.js';
-import { RequestHead } from '../../../src/gateway/http/request-head.js';
+import { BatchResponse } from '../../../src/gateway/http/batches/batch-response.js';
+import { HttpCall, type ResponsePort } from '../../../src/gateway/http/requests/http-call.js';
+import { RequestHead } from '../../../src/gateway/http/requests/request-head.js';
 import { UNKNOWN_ORIGIN } from '../../../src/replica/base/origin.js';
 
 function answerOf(results: readonly string[]): unknown {

@@ -1,8 +1,11 @@
 /** The refusals of one tenant that wait for a read leave room for those of the others. */
 import t from 'tap';
-import { Authentication, type GatedReplica } from '../../../src/gateway/http/authentication.js';
-import { HttpCall, type ResponsePort } from '../../../src/gateway/http/http-call.js';
-import type { RequestHead } from '../../../src/gateway/http/request-head.js';
+import {
+  Authentication,
+  type GatedReplica,
+} from '../../../src/gateway/http/requests/authentication.js';
+import { HttpCall, type ResponsePort } from '../../../src/gateway/http/requests/http-call.js';
+import type { RequestHead } from '../../../src/gateway/http/requests/request-head.js';
 import { NO_CREDENTIAL, NOBODY } from '../../../src/replica/connections/identity.js';
 
 t.test('a tenant gets only its share of the calls that wait for a confirmation', async (t) => {

@@ -1,7 +1,7 @@
 /** The idle HTTP connections of one tenant cannot keep another out. */
 import t from 'tap';
 import { NodeServer } from '../../../src/gateway/http/engines/node-server.js';
-import type { HttpCall } from '../../../src/gateway/http/http-call.js';
+import type { HttpCall } from '../../../src/gateway/http/requests/http-call.js';
 import { OPEN_POLICY } from '../../../src/net/port-policy.js';
 import { OPEN } from '../../../src/replica/connections/identity.js';
 import { RawClient } from '../net/raw-client.js';

@@ -1,8 +1,9 @@
 /** An exception ends its request, unless it comes out of the replica. */
 import t from 'tap';
-import { HttpCall, type ResponsePort } from '../../../src/gateway/http/http-call.js';
-import { failCall, inReplica } from '../../../src/gateway/http/request-errors.js';
-import { RequestHead } from '../../../src/gateway/http/request-head.js';
+import { HttpCall, type ResponsePort } from '../../../src/gateway/http/requests/http-call.js';
+import { failCall } from '../../../src/gateway/http/requests/request-errors.js';
+import { RequestHead } from '../../../src/gateway/http/requests/request-head.js';
+import { inReplica } from '../../../src/gateway/upstream/in-replica.js';
 
 function callWith(statuses: number[]): HttpCall {
   const port = {

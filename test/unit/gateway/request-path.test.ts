@@ -1,12 +1,16 @@
 /** Routing, the Host check and the common headers, which reuse work between requests. */
 import t from 'tap';
-import { answerJson } from '../../../src/gateway/http/answer.js';
 import { bytesOfHex } from '../../../src/gateway/http/api/responses.js';
 import { ROUTES } from '../../../src/gateway/http/api/routes.js';
-import { type Headers, HttpCall, type ResponsePort } from '../../../src/gateway/http/http-call.js';
-import { OriginPolicy } from '../../../src/gateway/http/origin.js';
-import { RequestHead } from '../../../src/gateway/http/request-head.js';
-import { matchRoute } from '../../../src/gateway/http/route-match.js';
+import { answerJson } from '../../../src/gateway/http/requests/answer.js';
+import {
+  type Headers,
+  HttpCall,
+  type ResponsePort,
+} from '../../../src/gateway/http/requests/http-call.js';
+import { OriginPolicy } from '../../../src/gateway/http/requests/origin.js';
+import { RequestHead } from '../../../src/gateway/http/requests/request-head.js';
+import { matchRoute } from '../../../src/gateway/http/requests/route-match.js';
 
 t.test('a path parameter is exactly one segment that is not empty', async (t) => {
   const faulty = ROUTES.filter((route) => {

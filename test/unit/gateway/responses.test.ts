@@ -3,7 +3,7 @@ import t from 'tap';
 import { detailOf, messageOf } from '../../../src/gateway/http/api/refusals.js';
 import { answerOf } from '../../../src/gateway/http/api/responses.js';
 import { ROUTES } from '../../../src/gateway/http/api/routes.js';
-import { LeaderChanges } from '../../../src/gateway/http/leader-changes.js';
+import { LeaderChanges } from '../../../src/gateway/http/streams/leader-changes.js';
 import { ErrorCode } from '../../../src/schema/errors.js';
 import type { Reply } from '../../../src/wire/client/reply-decoder.js';
 import { matchExactly } from '../../repo/match-exactly.js';

@@ -5,7 +5,7 @@ import t, { type Test } from 'tap';
 import { NodeServer } from '../../../src/gateway/http/engines/node-server.js';
 import { parseSimpleRequest } from '../../../src/gateway/http/engines/simple-request.js';
 import { SocketStream } from '../../../src/gateway/http/engines/socket-stream.js';
-import type { HttpCall } from '../../../src/gateway/http/http-call.js';
+import type { HttpCall } from '../../../src/gateway/http/requests/http-call.js';
 import { HTTP_KEEP_ALIVE_MS, HTTP_RECEIVE_MS_MAX } from '../../../src/gateway/limits.js';
 import { UNREAD_MS_MAX } from '../../../src/net/limits.js';
 import { OPEN_POLICY } from '../../../src/net/port-policy.js';

@@ -1,8 +1,8 @@
 /** Server-sent events on a real socket, when more was written than the socket takes. */
 import t from 'tap';
 import { chooseEngine } from '../../../src/gateway/http/engines/choose-engine.js';
-import type { HttpCall } from '../../../src/gateway/http/http-call.js';
-import { SseSink } from '../../../src/gateway/http/sinks.js';
+import type { HttpCall } from '../../../src/gateway/http/requests/http-call.js';
+import { SseSink } from '../../../src/gateway/http/streams/sinks.js';
 import { SseClient } from '../../cluster/harness/http-client.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
 import { uwsSkip } from '../../cluster/http/engines.js';

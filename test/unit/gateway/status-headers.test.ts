@@ -1,10 +1,14 @@
 /** Every 401 has WWW-Authenticate, and every 429 and 503 has Retry-After. */
 import t from 'tap';
-import { answerError, answerJson } from '../../../src/gateway/http/answer.js';
 import type { HttpEngine, HttpHandlers } from '../../../src/gateway/http/engines/engine.js';
 import { refusalResponse, withPolicy } from '../../../src/gateway/http/engines/refusals.js';
-import { type Headers, HttpCall, type ResponsePort } from '../../../src/gateway/http/http-call.js';
-import { RequestHead } from '../../../src/gateway/http/request-head.js';
+import { answerError, answerJson } from '../../../src/gateway/http/requests/answer.js';
+import {
+  type Headers,
+  HttpCall,
+  type ResponsePort,
+} from '../../../src/gateway/http/requests/http-call.js';
+import { RequestHead } from '../../../src/gateway/http/requests/request-head.js';
 import { OPEN_POLICY } from '../../../src/net/port-policy.js';
 import { UNKNOWN_ORIGIN } from '../../../src/replica/base/origin.js';
 import { ErrorCode } from '../../../src/schema/errors.js';

@@ -1,7 +1,7 @@
 /** A node's age counts from when it had last applied all that the leader had committed. */
 import t, { type Test } from 'tap';
 import { MessageKind } from '../../../src/core/raft/message.js';
-import { whyNotReady } from '../../../src/gateway/http/node-routes.js';
+import { whyNotReady } from '../../../src/gateway/http/routes/node-routes.js';
 import { READY_AGE_MS_MAX } from '../../../src/gateway/limits.js';
 import { AGE_MS_UNKNOWN as UNKNOWN } from '../../../src/limits.js';
 import { CommandKind } from '../../../src/schema/commands.js';

@@ -2,7 +2,7 @@
 
 import { getPriority, setPriority } from 'node:os';
 import t from 'tap';
-import { sampledTraceId } from '../../../src/gateway/http/traceparent.js';
+import { sampledTraceId } from '../../../src/gateway/http/requests/traceparent.js';
 import { LogOutput } from '../../../src/observe/log-output.js';
 import { LoopDelays } from '../../../src/observe/loop-delays.js';
 import { freeBytesIn } from '../../../src/storage/free-space.js';

@@ -6,7 +6,7 @@
  */
 import type { PortPolicy } from '../../../net/port-policy.js';
 import type { IoThreads } from '../../../net/threads/io-threads.js';
-import type { HttpCall } from '../http-call.js';
+import type { HttpCall } from '../requests/http-call.js';
 
 /** A WebSocket that sends nothing for this long, not even a pong, is closed. */
 export const WEBSOCKET_IDLE_S = 60;

@@ -6,7 +6,7 @@
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
-import type { HttpCall } from '../http-call.js';
+import type { HttpCall } from '../requests/http-call.js';
 import { closingResponse } from './response-head.js';
 
 interface Exchange {

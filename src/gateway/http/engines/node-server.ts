@@ -23,10 +23,10 @@ import {
   HTTP_PIPELINED_MAX,
   HTTP_RECEIVE_MS_MAX,
 } from '../../limits.js';
-import { errorBody } from '../answer.js';
-import { type Headers, HttpCall, type ResponsePort, SSE_COMMENT } from '../http-call.js';
-import { RequestHead } from '../request-head.js';
-import { withStatusHeader } from '../status-headers.js';
+import { errorBody } from '../requests/answer.js';
+import { type Headers, HttpCall, type ResponsePort, SSE_COMMENT } from '../requests/http-call.js';
+import { RequestHead } from '../requests/request-head.js';
+import { withStatusHeader } from '../requests/status-headers.js';
 import { ConnectionShares } from './connection-shares.js';
 import type { HttpHandlers, HttpServer } from './engine.js';
 import { Pipeline } from './node-pipeline.js';

@@ -7,11 +7,11 @@ import type { IoThreads } from '../../../net/threads/io-threads.js';
 import { CERTIFICATE_REFUSED } from '../../../replica/base/origin.js';
 import { ErrorCode, errorRow } from '../../../schema/errors.js';
 import { ErrorReason } from '../../../schema/reasons.js';
-import { errorBody } from '../answer.js';
-import { isEventSource, isTemporary, retryStream } from '../event-source.js';
-import type { Headers, HttpCall } from '../http-call.js';
-import { tokenOf } from '../request-head.js';
-import { withStatusHeader } from '../status-headers.js';
+import { errorBody } from '../requests/answer.js';
+import { isEventSource, isTemporary, retryStream } from '../requests/event-source.js';
+import type { Headers, HttpCall } from '../requests/http-call.js';
+import { tokenOf } from '../requests/request-head.js';
+import { withStatusHeader } from '../requests/status-headers.js';
 import type { HttpEngine } from './engine.js';
 
 type HttpRefusal = ToldDropReason | 'certificate';

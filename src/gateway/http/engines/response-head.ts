@@ -2,7 +2,7 @@
 import { STATUS_CODES } from 'node:http';
 import { MS_PER_S } from '../../../collections/units.js';
 import { HTTP_KEEP_ALIVE_MS } from '../../limits.js';
-import type { Headers } from '../http-call.js';
+import type { Headers } from '../requests/http-call.js';
 
 export const NO_CONTENT = 204;
 /** Statuses that a caller without credentials can get from the API. */

@@ -17,7 +17,7 @@ import {
   HTTP_SIMPLE_BYTES_MAX,
   HTTP_SIMPLE_WAIT_MS,
 } from '../../limits.js';
-import { type Headers, HttpCall, type ResponsePort, SSE_COMMENT } from '../http-call.js';
+import { type Headers, HttpCall, type ResponsePort, SSE_COMMENT } from '../requests/http-call.js';
 import type { ConnectionShares } from './connection-shares.js';
 import { closesConnection, closingResponse, provesCaller, responseHead } from './response-head.js';
 import { parseSimpleRequest } from './simple-request.js';

@@ -5,7 +5,7 @@
  */
 import type { Origin } from '../../../replica/base/origin.js';
 import { HTTP_SIMPLE_BYTES_MAX } from '../../limits.js';
-import { RequestHead } from '../request-head.js';
+import { RequestHead } from '../requests/request-head.js';
 
 const HEAD_END = '\r\n\r\n';
 /** The characters of a target are those of RFC 3986, without a fragment. */

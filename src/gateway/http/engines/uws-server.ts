@@ -8,8 +8,8 @@ import { STATUS_CODES } from 'node:http';
 import { createServer } from 'node:net';
 import { FRAME_BYTES_MAX } from '../../../limits.js';
 import { CONNECTION_OUT_BYTES_MAX } from '../../../replica/limits.js';
-import { type Headers, HttpCall, type ResponsePort, SSE_COMMENT } from '../http-call.js';
-import { RequestHead } from '../request-head.js';
+import { type Headers, HttpCall, type ResponsePort, SSE_COMMENT } from '../requests/http-call.js';
+import { RequestHead } from '../requests/request-head.js';
 import {
   CloseCode,
   type HttpHandlers,

@@ -1,6 +1,6 @@
 /** What a caller is told about a change of the configuration that some shard may lack. */
 import t from 'tap';
-import { awaitShards } from '../../../../src/gateway/shards/await-shards.js';
+import { awaitShards } from '../../../../src/gateway/http/routes/await-shards.js';
 import { answerOf } from '../../../../src/replica/read/sync-answers.js';
 import { encodeMessage } from '../../../../src/replica/read/sync-messages.js';
 import { Commands } from '../../../../src/schema/commands.js';
