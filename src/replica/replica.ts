@@ -21,6 +21,7 @@ import type { Connection } from './connections/connection.js';
 import { NOBODY } from './connections/identity.js';
 import { ALL_RIGHTS } from './connections/rights.js';
 import type { WaitWatchers } from './connections/wait-watchers.js';
+import { admitFrame } from './dispatch/frames.js';
 import { type HotSpots, readHotSpots } from './events/hot-spots.js';
 import { onOlder, WATCH_READ_ID } from './events/watch-history.js';
 import { mostAdvanced, transferLeadership } from './members/leader-transfer.js';
@@ -51,7 +52,6 @@ import { ReplicaState } from './state.js';
 import { ShardSync } from './sync/shard-sync.js';
 import { idleMs, onTick } from './timers.js';
 import { notifyMembers, onLogDurable, runTurn } from './turn.js';
-import { admitFrame } from './write/admission.js';
 import { APPLY_READ, applyRead } from './write/apply.js';
 import { beatIfBusy } from './write/heartbeats.js';
 

@@ -17,11 +17,11 @@ import { closeIfFull, isLogBehind, pulseDueUs, refuseOverdue } from './batches/b
 import type { PendingBatch } from './batches/pending.js';
 import type { Connection } from './connections/connection.js';
 import { replyRefusal } from './connections/replies.js';
+import { expireRelays } from './handshake/relays.js';
 import { KEEP_WAITS_MS, KEEP_WAITS_PLACES_MAX } from './limits.js';
 import { raiseWhenAnnounced } from './members/feature-level.js';
 import { transferLeadership } from './members/leader-transfer.js';
 import { checkCondition } from './read/health.js';
-import { expireRelays } from './read/relays.js';
 import type { ReplicaState } from './state.js';
 import { followRestore } from './write/after-restore.js';
 import { checkFreeSpace } from './write/low-disk.js';

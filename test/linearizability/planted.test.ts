@@ -22,7 +22,7 @@ const PLANTS: readonly Plant[] = [
     name: 'a follower answers a read from its own state',
     patches: [
       {
-        file: 'replica/read/queries.ts',
+        file: 'replica/dispatch/queries.ts',
         find: 'return query.stale ||',
         replace: 'return kind === CommandKind.Get ||',
       },

@@ -52,8 +52,10 @@ export const replicaLayers: readonly (readonly string[])[] = [
   ['access'],
   ['snapshot'],
   ['read'],
+  ['handshake'],
   ['write'],
   ['sync'],
+  ['dispatch'],
   ['state', 'timers', 'turn', 'replica'],
 ];
 

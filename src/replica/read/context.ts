@@ -4,8 +4,6 @@ import type { AccessContext } from '../access/context.js';
 import type { DiskDelay } from '../base/disk-delay.js';
 import type { PendingBatch } from '../batches/pending.js';
 import type { Attachments } from '../connections/attachments.js';
-import type { Connection } from '../connections/connection.js';
-import type { RelayTable } from '../connections/relay-table.js';
 import type { MembersContext } from '../members/context.js';
 import type { FloorContext } from '../members/leader-floor.js';
 import type { Predecessor } from '../members/predecessor.js';
@@ -24,11 +22,6 @@ export interface ReadContext extends AccessContext, MembersContext, FloorContext
   readonly reads: PendingReads;
   readonly sharedConfig: SharedConfigCache;
   readonly predecessor: Predecessor;
-  readonly relays: RelayTable;
-  /** Random, and new at each start. The keys of connections are derived from it. */
-  readonly keySecret: string;
-  /** The connections that a hello has named as replaced, and when each was last heard then. */
-  readonly replaced: Map<Connection, number>;
   readonly audits: AuditReads;
   readonly histories: HistoryQueries;
   readonly freshness: Freshness;

@@ -14,7 +14,7 @@ import type { PackValue } from '../../wire/msgpack/writer.js';
 import { SYNC_NAME_BYTES_MAX, SYNC_NAMES_MAX, SYNC_REVOKED_MAX } from '../limits.js';
 import type { ReadContext } from '../read/context.js';
 import type { ShardConfigPage } from '../read/shard-reads.js';
-import type { ExchangeContent } from '../read/sync-messages.js';
+import type { ExchangeContent } from './sync-messages.js';
 
 /** A page that begins here has no records, but it has the revoked tokens. */
 const BEYOND_ALL = Number.MAX_SAFE_INTEGER;

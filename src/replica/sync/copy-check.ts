@@ -12,8 +12,8 @@ import { otherShards, peerOf, syncOf } from '../../core/locks/sync/sync-state.js
 import { type ShardRecord, shardNumbered } from '../../schema/shards/layout.js';
 import { reachableMembers } from '../base/context.js';
 import type { ReadContext } from '../read/context.js';
-import { ownAddress } from '../read/sync-answers.js';
-import { decodeAnswer, encodeMessage, requestToMember } from '../read/sync-messages.js';
+import { ownAddress } from './sync-answers.js';
+import { decodeAnswer, encodeMessage, requestToMember } from './sync-messages.js';
 
 const REMEDY = 'if it has moved, stop the old nodes and run holdfast shard set';
 

@@ -1,6 +1,6 @@
 /**
- * Admits a request to the open batch, routes it as a read, or rejects it. Its bytes are validated
- * in place and copied once; that copy is both the log value and the replication payload.
+ * Admits an operation to the open batch, or rejects it. Its bytes are validated in place and copied
+ * once; that copy is both the log value and the replication payload.
  * This is the general path, and admit-run.ts is the fast one.
  */
 
@@ -8,16 +8,13 @@ import { US_PER_MS } from '../../collections/units.js';
 import { type Command, OPERATION_VERSION } from '../../core/locks/command.js';
 import { fieldAbove } from '../../core/locks/feature-levels.js';
 import { Role } from '../../core/raft/effects.js';
-import { CONNECTION_REQUESTS_MAX } from '../../limits.js';
 import { CommandKind, commandRow } from '../../schema/commands.js';
 import type { CommandRow } from '../../schema/define.js';
-import { isLoggedCommand } from '../../schema/define.js';
 import { ErrorCode, OutcomeCode } from '../../schema/errors.js';
 import { ErrorReason } from '../../schema/reasons.js';
 import { decodeOperation } from '../../wire/client/operation.js';
 import { isPrintable } from '../../wire/msgpack/utf8.js';
-import { mayRunCommand, needsNoHello, replyDenied } from '../access/authorize.js';
-import { followAccess, reviewConnection } from '../access/review.js';
+import { mayRunCommand, replyDenied } from '../access/authorize.js';
 import { unsafeChange } from '../access/safe-changes.js';
 import { isServing } from '../base/context.js';
 import { closeIfFull } from '../batches/batching.js';
@@ -28,13 +25,9 @@ import { CONNECTION_WAITS_MAX } from '../limits.js';
 import { describeLevel, refuseCommand } from '../members/feature-level.js';
 import { RETRY_LIMIT_MS, refuseOverRate } from '../quotas/node-quotas.js';
 import { isDecided, tryCharge } from '../quotas/operation-quotas.js';
-import type { ReadContext } from '../read/context.js';
-import { admitQuery } from '../read/queries.js';
-import { SEND_HELLO_FIRST } from '../read/sync-answers.js';
-import { admitRun } from './admit-run.js';
 import { isAfterRestore, refuseAfterRestore } from './after-restore.js';
+import type { AdmissionContext } from './context.js';
 import { makeRoomForToken } from './expired-tokens.js';
-import { beatIfBusy } from './heartbeats.js';
 import { chargeThrottle, isOverThrottle, isShed } from './overload.js';
 import { addSender } from './sender.js';
 import { refuseInShard } from './shard-admission.js';
@@ -45,61 +38,9 @@ const RETRY_OVERLOADED_MS = 50;
 /** Disk space is freed by an operator or a snapshot, so an earlier retry is pointless. */
 const RETRY_NO_SPACE_MS = 1_000;
 
-/** Admits one frame's requests. Returns false on a protocol error: close the connection. */
-export function admitFrame(
-  state: ReadContext,
-  connection: Connection,
-  bytes: Uint8Array,
-  start: number,
-  end: number,
-): boolean {
-  const { frame } = state;
-  const nowUs = state.options.clock.nowUs();
-  connection.heardAtUs = nowUs;
-  beatIfBusy(state, nowUs);
-  followAccess(state);
-  reviewConnection(state, connection);
-  if (frame.open(bytes, start, end) === 0) {
-    while (frame.next(state.runs.isOn ? state.command : null)) {
-      if (frame.isOrdinary && !admitRun(state, connection, nowUs)) break;
-      connection.unanswered += 1;
-      admitRequest(state, connection, bytes, nowUs);
-    }
-  }
-  if (frame.fault !== 0) {
-    state.counters.protocol_faults += 1;
-    replyRefusal(state, connection, 0, frame.fault, 'send whole frames of version 1');
-    return false;
-  }
-  if (connection.unanswered >= CONNECTION_REQUESTS_MAX && !connection.readingPaused) {
-    connection.readingPaused = true;
-    connection.transport.pauseReading();
-  }
-  return true;
-}
-
-function admitRequest(
-  state: ReadContext,
-  connection: Connection,
-  bytes: Uint8Array,
-  nowUs: number,
-): void {
-  const { frame } = state;
-  const { correlation } = frame;
-  if (!connection.hasHandshake && !needsNoHello(frame.command)) {
-    replyRefusal(state, connection, correlation, ErrorCode.Unauthenticated, SEND_HELLO_FIRST);
-  } else if (frame.deadlineMs === 0) {
-    replyRefusal(state, connection, correlation, OutcomeCode.DeadlinePassed);
-  } else if (!isLoggedCommand(frame.command)) {
-    const deadlineUs = nowUs + frame.deadlineMs * US_PER_MS;
-    admitQuery(state, connection, correlation, bytes, deadlineUs);
-  } else {
-    admitOperation(state, connection, bytes, nowUs);
-  }
-}
-
-function admitOperation(
-  state: ReadContext,
+/** Admits or rejects the frame reader's current request. */
+export function admitOperation(
+  state: AdmissionContext,
   connection: Connection,
   bytes: Uint8Array,
   nowUs: number,
@@ -147,7 +88,7 @@ function admitOperation(
 
 /** Rejects a command or a field above the feature level: once logged, no node could skip it. */
 function refuseAboveLevel(
-  state: ReadContext,
+  state: AdmissionContext,
   connection: Connection,
   correlation: number,
   row: CommandRow,
@@ -167,7 +108,11 @@ function refuseAboveLevel(
 }
 
 /** Rejects an operation that this node cannot serve, with the reason and the leader if known. */
-function refuseNotServing(state: ReadContext, connection: Connection, correlation: number): void {
+function refuseNotServing(
+  state: AdmissionContext,
+  connection: Connection,
+  correlation: number,
+): void {
   const { raft } = state;
   if (state.isShuttingDown) {
     replyRefusal(state, connection, correlation, ErrorCode.ShuttingDown);
@@ -185,7 +130,7 @@ function hasPrintableOwner({ bytes, ownerOffset, ownerBytes }: Command): boolean
 
 /** The checks that need only the applied state. Replies and returns false if one fails. */
 function isAllowed(
-  state: ReadContext,
+  state: AdmissionContext,
   connection: Connection,
   correlation: number,
   row: CommandRow,

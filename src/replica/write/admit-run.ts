@@ -21,15 +21,15 @@ import { BATCH_BYTES_MAX, BATCH_OPERATIONS_MAX, CONNECTION_WAITS_MAX } from '../
 import { chargeRates } from '../quotas/node-quotas.js';
 import { boundsWaits, countByName } from '../quotas/operation-quotas.js';
 import { chargeRun, needsWaitCheck, roomInQuotas } from '../quotas/run-room.js';
-import type { ReadContext } from '../read/context.js';
 import { isAfterRestore } from './after-restore.js';
+import type { AdmissionContext } from './context.js';
 import { isPaused } from './shard-admission.js';
 
 /**
  * Admits the frame's current request, which is ordinary, and those after it for as long as it can.
  * Returns true if the frame is then at a request that is left to the general path.
  */
-export function admitRun(state: ReadContext, connection: Connection, nowUs: number): boolean {
+export function admitRun(state: AdmissionContext, connection: Connection, nowUs: number): boolean {
   const { frame, command, writer, open } = state;
   const { principal } = connection;
   const room = roomFor(state, connection);
@@ -61,7 +61,7 @@ export function admitRun(state: ReadContext, connection: Connection, nowUs: numb
 }
 
 /** The number of ordinary operations that no bound could refuse. It may be too low, or negative. */
-function roomFor(state: ReadContext, connection: Connection): number {
+function roomFor(state: AdmissionContext, connection: Connection): number {
   if (!connection.hasHandshake || !isServing(state)) return 0;
   if (state.throttle.lag > 0 || state.freeSpace.isShort || isAfterRestore(state)) return 0;
   if (connection.waiting >= CONNECTION_WAITS_MAX) return 0;
@@ -72,7 +72,7 @@ function roomFor(state: ReadContext, connection: Connection): number {
 }
 
 /** The checks of a single request. Only the last one has an effect, and only if it passes. */
-function tryPass(state: ReadContext, connection: Connection, nowUs: number): boolean {
+function tryPass(state: AdmissionContext, connection: Connection, nowUs: number): boolean {
   const { command, frame } = state;
   const isAcquire = command.kind === CommandKind.Acquire;
   const row = isAcquire ? Commands.Acquire : Commands.Release;
@@ -83,7 +83,7 @@ function tryPass(state: ReadContext, connection: Connection, nowUs: number): boo
   return chargeRates(state, connection, row.priority === 'high', nowUs) === null;
 }
 
-function mayAcquire(state: ReadContext, connection: Connection): boolean {
+function mayAcquire(state: AdmissionContext, connection: Connection): boolean {
   const { machine, command, attachments } = state;
   const { shards } = machine;
   if (shards.isSharded && (!shards.isAttached || isPaused(state))) return false;

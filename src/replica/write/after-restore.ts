@@ -23,7 +23,7 @@ import type { Connection } from '../connections/connection.js';
 import { replyRefusal } from '../connections/replies.js';
 import { clockFloor } from '../members/leader-floor.js';
 import { isDecided } from '../quotas/operation-quotas.js';
-import type { ReadContext } from '../read/context.js';
+import type { AdmissionContext } from './context.js';
 
 /** An operator has to act, so an earlier retry is pointless. */
 const RETRY_MS = 1_000;
@@ -33,28 +33,28 @@ const SHORTENING_TEXT = 'an earlier request to shorten the grace period is not d
 /** Waiters are granted as the grace period ends, so the jump comes this much earlier. */
 const JUMP_AHEAD_MS = 2_000;
 
-function isHeldBack({ access, predecessor }: ReadContext): boolean {
+function isHeldBack({ access, predecessor }: AdmissionContext): boolean {
   const isContested = predecessor.caller !== Caller.None || predecessor.waitMsLeft > 0;
   return isContested || access.identities.firstTrusted > 0;
 }
 
 /** False if `refuseAfterRestore` would do nothing. */
-export function isAfterRestore(state: ReadContext): boolean {
+export function isAfterRestore(state: AdmissionContext): boolean {
   return state.predecessor.owesJump || isHeldBack(state);
 }
 
-function jump(state: ReadContext): void {
+function jump(state: AdmissionContext): void {
   const { loggedLevel } = state;
   if (loggedLevel >= FEATURE_LEVEL_JUMP) proposeLevel(state, loggedLevel, clockFloor(state).floor);
 }
 
 /** True from the admission of a request to shorten the grace period until it is applied. */
-function isShortening({ predecessor, appliedIndex, raft, open }: ReadContext): boolean {
+function isShortening({ predecessor, appliedIndex, raft, open }: AdmissionContext): boolean {
   return appliedIndex < Math.min(predecessor.shortenIndex, raft.lastIndex + Math.sign(open.count));
 }
 
 /** Only the leader knows that no shortening is under way, so only its log can cover a call. */
-function reviewLog(state: ReadContext): void {
+function reviewLog(state: AdmissionContext): void {
   const { predecessor, clusterClock, machine } = state;
   if (machine.featureLevel < FEATURE_LEVEL_RESTART_GRACE) return;
   const isSure = isServing(state) && !isShortening(state);
@@ -63,7 +63,7 @@ function reviewLog(state: ReadContext): void {
 }
 
 /** The clock stands still during the calls, so one or two entries are enough for all of them. */
-function logOldCall(state: ReadContext): void {
+function logOldCall(state: AdmissionContext): void {
   const { predecessor, loggedLevel, raft, machine } = state;
   if (!isServing(state)) predecessor.restartIndex = 0;
   else if (machine.appliedIndex >= predecessor.restartIndex) {
@@ -73,7 +73,7 @@ function logOldCall(state: ReadContext): void {
 }
 
 /** Call it on each tick. */
-export function followRestore(state: ReadContext): void {
+export function followRestore(state: AdmissionContext): void {
   const { machine, predecessor, clusterClock } = state;
   reviewLog(state);
   const leftMs = machine.grantsFrom - machine.now;
@@ -95,7 +95,7 @@ export function followRestore(state: ReadContext): void {
  * shortening is under way. It can close the open batch.
  */
 export function refuseAfterRestore(
-  state: ReadContext,
+  state: AdmissionContext,
   connection: Connection,
   correlation: number,
 ): boolean {

@@ -9,11 +9,11 @@ import { Commands } from '../../schema/commands.js';
 import { operationOf } from '../../wire/client/encode.js';
 import { Tally } from '../connections/in-flight.js';
 import { settledIndex } from '../quotas/context.js';
-import type { ReadContext } from '../read/context.js';
+import type { AdmissionContext } from './context.js';
 import { addOwnOperation } from './own-operation.js';
 
 /** Call it when `state.command`, which adds a token, has been admitted. */
-export function makeRoomForToken(state: ReadContext): void {
+export function makeRoomForToken(state: AdmissionContext): void {
   const { newTokens } = state.accounts;
   newTokens.settle(settledIndex(state));
   newTokens.add(state.raft.lastIndex + 1, 1 << Tally.Operations);

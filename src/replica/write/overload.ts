@@ -11,7 +11,7 @@ import type { Connection } from '../connections/connection.js';
 import { Tally } from '../connections/in-flight.js';
 import { BATCH_BYTES_MAX, BATCH_OPERATIONS_MAX, LIGHT_TENANT_SHARE } from '../limits.js';
 import { settledIndex } from '../quotas/context.js';
-import type { ReadContext } from '../read/context.js';
+import type { AdmissionContext } from './context.js';
 
 /**
  * While the log is behind, renewals and releases may grow a batch to this multiple of its limits.
@@ -22,7 +22,7 @@ function tenantOf({ accounts }: Connection): Account | undefined {
   return accounts.find(({ hasShare }) => hasShare);
 }
 
-function isLight(state: ReadContext, connection: Connection): boolean {
+function isLight(state: AdmissionContext, connection: Connection): boolean {
   const inFlight = tenantOf(connection)?.inFlight;
   if (inFlight === undefined) return false;
   inFlight.settle(settledIndex(state));
@@ -30,7 +30,7 @@ function isLight(state: ReadContext, connection: Connection): boolean {
 }
 
 /** True if the operation must be refused because commits are behind. */
-export function isShed(state: ReadContext, connection: Connection, isHigh: boolean): boolean {
+export function isShed(state: AdmissionContext, connection: Connection, isHigh: boolean): boolean {
   const { writer, open, pending } = state;
   const undecided = pending.operations + open.count;
   if (undecided >= PENDING_REQUESTS_MAX + (isHigh ? PENDING_RESERVE : 0)) return true;
@@ -47,7 +47,7 @@ function isNewWork({ priority, isAdmin }: CommandRow): boolean {
 
 /** While compaction lags: true if the operation must be refused. */
 export function isOverThrottle(
-  { throttle, counters }: ReadContext,
+  { throttle, counters }: AdmissionContext,
   connection: Connection,
   row: CommandRow,
   nowUs: number,
@@ -59,7 +59,7 @@ export function isOverThrottle(
 
 /** While compaction lags: accounts for an operation that is going into the log. */
 export function chargeThrottle(
-  { throttle, frame, command }: ReadContext,
+  { throttle, frame, command }: AdmissionContext,
   connection: Connection,
   row: CommandRow,
   nowUs: number,

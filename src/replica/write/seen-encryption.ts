@@ -8,10 +8,10 @@ import { Commands } from '../../schema/commands.js';
 import { operationOf } from '../../wire/client/encode.js';
 import { isServing } from '../base/context.js';
 import { closeIfFull } from '../batches/batching.js';
-import type { ReadContext } from '../read/context.js';
+import type { AdmissionContext } from './context.js';
 import { addOwnOperation } from './own-operation.js';
 
-interface ReportContext extends ReadContext {
+interface ReportContext extends AdmissionContext {
   encryptionReportTerm: number;
 }
 

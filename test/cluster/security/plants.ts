@@ -89,7 +89,7 @@ export const LEAKS: readonly Plant[] = [
   ],
   [
     'a client may claim a certificate',
-    'replica/read/hello.ts',
+    'replica/handshake/hello.ts',
     'isMember && decodeText(text)',
     'decodeText(text)',
     /^a client's certificate/,

@@ -19,13 +19,13 @@ const BUGS: readonly Plant[] = [
   },
   {
     name: 'access: a follower refuses a token that it has not applied yet',
-    file: 'replica/read/hello.ts',
+    file: 'replica/handshake/hello.ts',
     find: '(identity === NOBODY && tryConfirm(state, read))',
     replace: '(access.identities.isUnsure && tryConfirm(state, read))',
   },
   {
     name: 'access: a read is not authorized again at its read point',
-    file: 'replica/read/reads.ts',
+    file: 'replica/dispatch/read-rounds.ts',
     find: 'if (!mayRunQuery(state, connection, row, read.query)) {',
     replace: 'if (row.isLogged && !mayRunQuery(state, connection, row, read.query)) {',
   },

@@ -1,8 +1,8 @@
 /** The simulated links on which a leader asks the nodes of other shards. */
 import type { ShardLinkPort, ShardReply } from '../../../src/replica/ports.js';
 import type { ReadContext } from '../../../src/replica/read/context.js';
-import { answerOf } from '../../../src/replica/read/sync-answers.js';
-import { encodeMessage } from '../../../src/replica/read/sync-messages.js';
+import { answerOf } from '../../../src/replica/sync/sync-answers.js';
+import { encodeMessage } from '../../../src/replica/sync/sync-messages.js';
 import { SHARD_LINK_ANSWER_MS } from '../../../src/server/limits.js';
 import { splitAddress } from '../../../src/wire/client/transport.js';
 import type { SimNode } from '../sim-cluster.js';

@@ -3,7 +3,7 @@ import t from 'tap';
 import type { LockMachine } from '../../../src/core/locks/lock-machine.js';
 import { rejoinShards } from '../../../src/ops/shards/rejoin.js';
 import { withShards } from '../../../src/ops/shards/shard-set.js';
-import { encodeMessage } from '../../../src/replica/read/sync-messages.js';
+import { encodeMessage } from '../../../src/replica/sync/sync-messages.js';
 import { Commands } from '../../../src/schema/commands.js';
 import { operationOf } from '../../../src/wire/client/encode.js';
 import { LoneShard, loneShards, WHO } from '../client/shards/lone-shards.js';

@@ -1,8 +1,8 @@
 /** What a caller is told about a change of the configuration that some shard may lack. */
 import t from 'tap';
 import { awaitShards } from '../../../../src/gateway/http/routes/await-shards.js';
-import { answerOf } from '../../../../src/replica/read/sync-answers.js';
-import { encodeMessage } from '../../../../src/replica/read/sync-messages.js';
+import { answerOf } from '../../../../src/replica/sync/sync-answers.js';
+import { encodeMessage } from '../../../../src/replica/sync/sync-messages.js';
 import { Commands } from '../../../../src/schema/commands.js';
 import { loneShards, WHO } from './lone-shards.js';
 

@@ -12,7 +12,7 @@ import { Message, MessageKind } from '../../../../src/core/raft/message.js';
 import { OLD_NODE_SILENT_MS, OLD_SHARD_SILENT_MS } from '../../../../src/limits.js';
 import { newToken } from '../../../../src/net/bearer-token.js';
 import { Condition } from '../../../../src/replica/base/conditions.js';
-import { encodeMessage } from '../../../../src/replica/read/sync-messages.js';
+import { encodeMessage } from '../../../../src/replica/sync/sync-messages.js';
 import { Commands } from '../../../../src/schema/commands.js';
 import { operationOf } from '../../../../src/wire/client/encode.js';
 import { PeerVerdict } from '../../../../src/wire/peer/messages.js';

@@ -1,7 +1,7 @@
 /** Clones of a shard's machines must not take its place in the layout of the originals. */
 import t from 'tap';
-import { answerOf } from '../../../../src/replica/read/sync-answers.js';
-import { encodeMessage, requestToMember } from '../../../../src/replica/read/sync-messages.js';
+import { answerOf } from '../../../../src/replica/sync/sync-answers.js';
+import { encodeMessage, requestToMember } from '../../../../src/replica/sync/sync-messages.js';
 import { matchExactly } from '../../../repo/match-exactly.js';
 import { linked, Shard } from './linked-shards.js';
 

@@ -3,7 +3,7 @@
 import t from 'tap';
 import { SHORT_JOURNAL_CHANGES } from '../../../../src/core/locks/sync/records.js';
 import { newToken, tokenIdOf } from '../../../../src/net/bearer-token.js';
-import { answerOf } from '../../../../src/replica/read/sync-answers.js';
+import { answerOf } from '../../../../src/replica/sync/sync-answers.js';
 import {
   Commands,
   FEATURE_LEVEL_FLOOR as FLOOR,

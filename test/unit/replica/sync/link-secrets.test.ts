@@ -4,7 +4,7 @@ import { peerOf, syncOf } from '../../../../src/core/locks/sync/sync-state.js';
 import { Entry, EntryKind } from '../../../../src/core/raft/message.js';
 import { RESTORED_REVISION_MAX } from '../../../../src/limits.js';
 import { hashToken } from '../../../../src/net/bearer-token.js';
-import { decodeAnswer, encodeMessage } from '../../../../src/replica/read/sync-messages.js';
+import { decodeAnswer, encodeMessage } from '../../../../src/replica/sync/sync-messages.js';
 import { Commands } from '../../../../src/schema/commands.js';
 import { nextVersion } from '../../../../src/schema/shards/layout.js';
 import { operationOf } from '../../../../src/wire/client/encode.js';

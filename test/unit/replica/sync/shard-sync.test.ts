@@ -2,8 +2,8 @@
 import t from 'tap';
 import { hashToken, newToken, tokenIdOf } from '../../../../src/net/bearer-token.js';
 import { SYNC_JOURNAL_MAX } from '../../../../src/replica/limits.js';
-import { answerOf } from '../../../../src/replica/read/sync-answers.js';
-import { decodeAnswer, encodeMessage } from '../../../../src/replica/read/sync-messages.js';
+import { answerOf } from '../../../../src/replica/sync/sync-answers.js';
+import { decodeAnswer, encodeMessage } from '../../../../src/replica/sync/sync-messages.js';
 import { Commands } from '../../../../src/schema/commands.js';
 import { ErrorCode } from '../../../../src/schema/errors.js';
 import { type SyncStatus, syncLines } from '../../../../src/views/sync-status.js';

@@ -28,9 +28,9 @@ import { isServing, reachableMembers } from '../base/context.js';
 import type { Connection, PendingRead } from '../connections/connection.js';
 import { finishReply, replyRefusal } from '../connections/replies.js';
 import { SYNC_AGE_MS_MAX, SYNC_HEAD_START_MS, SYNC_PAGE_BYTES } from '../limits.js';
-import type { ReadContext } from './context.js';
-import { estimatedClockMs } from './node-report.js';
-import { configPage } from './shard-reads.js';
+import type { ReadContext } from '../read/context.js';
+import { estimatedClockMs } from '../read/node-report.js';
+import { configPage } from '../read/shard-reads.js';
 import { isOwnToken, isTrusted, ownKeyFor } from './sync-access.js';
 import {
   decodeRequest,

@@ -21,25 +21,25 @@ import { replyFault } from '../connections/bad-request.js';
 import type { Connection, PendingRead } from '../connections/connection.js';
 import { finishReply, replyNotLeader, replyRefusal } from '../connections/replies.js';
 import { admitUnwatch, admitWatch } from '../events/watch-admission.js';
+import { handleHello } from '../handshake/hello.js';
+import { admitRelay } from '../handshake/relays.js';
 import { OPERATOR_READS_RESERVE, PENDING_READS_MAX } from '../limits.js';
 import { changeMembers } from '../members/change-members.js';
 import { refuseOverRate, replyLimit } from '../quotas/node-quotas.js';
 import { isOperating, precedesChange } from '../quotas/operator-reserve.js';
-import { admitAudit } from './audit.js';
-import { tryConfirm } from './confirm.js';
-import type { ReadContext } from './context.js';
-import { handleHello } from './hello.js';
-import { admitHistory } from './history.js';
-import { answerReport } from './node-report.js';
-import { admitRelay } from './relays.js';
-import { answerClients } from './session-clients.js';
-import { answerExchange } from './sync-answers.js';
+import { admitAudit } from '../read/audit.js';
+import { tryConfirm } from '../read/confirm.js';
+import { admitHistory } from '../read/history.js';
+import { answerReport } from '../read/node-report.js';
+import { answerClients } from '../read/session-clients.js';
+import { answerExchange } from '../sync/sync-answers.js';
+import type { DispatchContext } from './context.js';
 
 const RETRY_OVERLOADED_MS = 50;
 
 /** Answers or enqueues the frame reader's current request. */
 export function admitQuery(
-  state: ReadContext,
+  state: DispatchContext,
   connection: Connection,
   correlation: number,
   bytes: Uint8Array,
@@ -63,7 +63,7 @@ export function admitQuery(
 }
 
 /** Judges a waiting change of the membership again. Its caller may have left, or lost its right. */
-export function resumeChange(state: ReadContext): void {
+export function resumeChange(state: DispatchContext): void {
   const waited = state.waitingChange;
   if (waited === null) return;
   state.waitingChange = null;
@@ -75,7 +75,7 @@ export function resumeChange(state: ReadContext): void {
 }
 
 /** Authorizes a query and passes it to its handler. */
-export function runQuery(state: ReadContext, read: PendingRead): void {
+export function runQuery(state: DispatchContext, read: PendingRead): void {
   const { connection, correlation, query } = read;
   const row = commandRow(query.command) as CommandRow;
   if (!mayRunQuery(state, connection, row, query)) {
@@ -88,9 +88,9 @@ export function runQuery(state: ReadContext, read: PendingRead): void {
   HANDLERS[query.command]?.(state, read);
 }
 
-type Handler = (state: ReadContext, read: PendingRead) => void;
+type Handler = (state: DispatchContext, read: PendingRead) => void;
 
-/** The type requires a handler for every query of the schema. reads.ts serves enqueued reads. */
+/** The type requires a handler for every query of the schema. read-rounds.ts serves enqueued reads. */
 const HANDLERS_BY_NAME: Record<keyof QueryCommands, Handler> = {
   Hello: handleHello,
   Ping: ping,
@@ -151,12 +151,12 @@ for (const [key, handler] of Object.entries(HANDLERS_BY_NAME)) {
   HANDLERS[CommandKind[key as keyof QueryCommands]] = handler;
 }
 
-function replyOk(state: ReadContext, { connection, correlation }: PendingRead): void {
+function replyOk(state: DispatchContext, { connection, correlation }: PendingRead): void {
   encodePong(connection.beginItem(), correlation, state.machine.now);
   finishReply(state, connection);
 }
 
-function ping(state: ReadContext, read: PendingRead): void {
+function ping(state: DispatchContext, read: PendingRead): void {
   const { connection, query } = read;
   if (query.httpCaller >= 0 && isGateway(connection)) connection.httpCaller = query.httpCaller;
   replyOk(state, read);
@@ -171,7 +171,7 @@ function needsNoReadPoint(query: Query): boolean {
   return query.stale || kind === CommandKind.Status || kind === CommandKind.Members;
 }
 
-function enqueueRead(state: ReadContext, read: PendingRead): void {
+function enqueueRead(state: DispatchContext, read: PendingRead): void {
   const { connection, correlation, query } = read;
   const { reads } = state;
   const isReserved = precedesChange(query.command, connection.identity);
@@ -186,7 +186,7 @@ function enqueueRead(state: ReadContext, read: PendingRead): void {
   else reads.gathered.push(read);
 }
 
-function transfer(state: ReadContext, read: PendingRead): void {
+function transfer(state: DispatchContext, read: PendingRead): void {
   const { connection, correlation } = read;
   const { nodeId } = read.query;
   const { raft, options } = state;
@@ -212,7 +212,7 @@ function transfer(state: ReadContext, read: PendingRead): void {
 }
 
 /** The client gave up on this wait. Without another listener, it is left to lapse. */
-function abandon(state: ReadContext, read: PendingRead): void {
+function abandon(state: DispatchContext, read: PendingRead): void {
   const { connection, query } = read;
   if (state.attachments.unlisten(query.place, connection, query.correlation)) {
     connection.waiting -= 1;

@@ -15,12 +15,12 @@ import { decodeText } from '../../wire/msgpack/utf8.js';
 import type { Connection, PendingRead } from '../connections/connection.js';
 import { REPLACED_SILENCE_MS } from '../limits.js';
 import { fullOfConnections } from '../quotas/node-quotas.js';
-import type { ReadContext } from './context.js';
+import type { HandshakeContext } from './context.js';
 
 const KEY_DIGITS = 32;
 
 /** No key reveals another, because all anonymous callers or workloads can be one principal. */
-export function keyOf(state: ReadContext, connection: Connection): string {
+export function keyOf(state: HandshakeContext, connection: Connection): string {
   if (connection.key !== '') return connection.key;
   const hash = state.access.port.hashToken(textBytes(`${state.keySecret}.${connection.number}`));
   connection.key = `${state.options.nodeId}.${hash.slice(0, KEY_DIGITS)}`;
@@ -28,7 +28,7 @@ export function keyOf(state: ReadContext, connection: Connection): string {
 }
 
 /** Notes the connection that this hello names. The hello's own is counted already. */
-export function noteReplaced(state: ReadContext, { connection, query }: PendingRead): void {
+export function noteReplaced(state: HandshakeContext, { connection, query }: PendingRead): void {
   assert(connection.identity.kind !== 'nobody', 'only a caller who has logged in replaces one');
   const key = decodeText(query.replaces);
   connection.isSuccessor = key !== '';
@@ -41,13 +41,17 @@ export function noteReplaced(state: ReadContext, { connection, query }: PendingR
 }
 
 /** Passes the named connection's place on a full port to this hello, before another can take it. */
-export function inheritPlace(state: ReadContext, { connection, query }: PendingRead): boolean {
+export function inheritPlace(state: HandshakeContext, { connection, query }: PendingRead): boolean {
   const old = named(state, connection, decodeText(query.replaces));
   if (old === undefined || !isSilent(state, old)) return false;
   return connection.transport.inheritPlace?.(old.transport) === true;
 }
 
-function named(state: ReadContext, connection: Connection, key: string): Connection | undefined {
+function named(
+  state: HandshakeContext,
+  connection: Connection,
+  key: string,
+): Connection | undefined {
   if (!key.startsWith(`${state.options.nodeId}.`)) return undefined;
   for (const old of state.connections) {
     if (old.key !== key || old === connection) continue;
@@ -57,12 +61,12 @@ function named(state: ReadContext, connection: Connection, key: string): Connect
   return undefined;
 }
 
-function isSilent({ options }: ReadContext, { heardAtUs }: Connection): boolean {
+function isSilent({ options }: HandshakeContext, { heardAtUs }: Connection): boolean {
   return options.clock.nowUs() - heardAtUs >= REPLACED_SILENCE_MS * US_PER_MS;
 }
 
 /** The named connections that have now been silent for long enough. */
-export function takeReplaced(state: ReadContext): Connection[] {
+export function takeReplaced(state: HandshakeContext): Connection[] {
   const { replaced } = state;
   const dead: Connection[] = [];
   for (const [old, heardAtUs] of replaced) {

@@ -22,13 +22,13 @@ import { type Credential, type Identity, NOBODY } from '../connections/identity.
 import { finishReply, replyRefusal } from '../connections/replies.js';
 import { refuseConnection } from '../quotas/node-quotas.js';
 import { refuseWithoutPlace } from '../quotas/port-places.js';
-import { tryConfirm } from './confirm.js';
-import type { ReadContext } from './context.js';
+import { tryConfirm } from '../read/confirm.js';
+import { memberRows } from '../read/status.js';
+import type { HandshakeContext } from './context.js';
 import { inheritPlace, keyOf, noteReplaced, takeReplaced } from './replaced-connection.js';
-import { memberRows } from './status.js';
 
 /** Only a member is believed when it names a certificate or speaks for itself. */
-function credentialOf(state: ReadContext, { connection, query }: PendingRead): Credential {
+function credentialOf(state: HandshakeContext, { connection, query }: PendingRead): Credential {
   const { isMember, isRelayed, certificateName, certificateUris, isOfClientCa } = connection.origin;
   assert(!isMember || isRelayed !== true, 'a relay never lends the rights of its follower');
   const forwarded = (text: Uint8Array): string | undefined =>
@@ -48,14 +48,14 @@ function credentialOf(state: ReadContext, { connection, query }: PendingRead): C
 }
 
 /** Closes a connection whose hello has been refused, or that another one replaces. */
-function dismiss(state: ReadContext, connection: Connection): void {
+function dismiss(state: HandshakeContext, connection: Connection): void {
   state.watches.removeAll(connection);
   bind(state, connection, NOBODY);
   connection.hasHandshake = false;
   connection.transport.close();
 }
 
-export function handleHello(state: ReadContext, read: PendingRead): void {
+export function handleHello(state: HandshakeContext, read: PendingRead): void {
   const { connection, correlation, query } = read;
   // An earlier hello of this frame may have closed it, and a closed connection has no quotas.
   if (connection.closed) return;
@@ -85,7 +85,7 @@ export function handleHello(state: ReadContext, read: PendingRead): void {
 
 /** The connection keeps its watches, waits and sessions. After a refusal it keeps its token too. */
 function renew(
-  state: ReadContext,
+  state: HandshakeContext,
   read: PendingRead,
   credential: Credential,
   identity: Identity,
@@ -105,7 +105,7 @@ function renew(
   }
 }
 
-function logIn(state: ReadContext, read: PendingRead, credential: Credential): void {
+function logIn(state: HandshakeContext, read: PendingRead, credential: Credential): void {
   const { access } = state;
   const { connection, correlation, query } = read;
   if (connection.origin.certificateFault !== undefined && credential.tokenHash === null) {
@@ -144,7 +144,7 @@ function logIn(state: ReadContext, read: PendingRead, credential: Credential): v
   welcome(state, read);
 }
 
-function welcome(state: ReadContext, { connection, correlation }: PendingRead): void {
+function welcome(state: HandshakeContext, { connection, correlation }: PendingRead): void {
   const { options, raft, access } = state;
   const { shards } = state.machine;
   const leftMs = Math.max(0, Math.floor(connection.expiryMs - access.port.unixMs()));

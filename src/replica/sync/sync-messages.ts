@@ -6,7 +6,7 @@ import { PAGE_REQUESTS_MAX, type PeerState } from '../../core/locks/sync/records
 import type { SentRequests } from '../../core/locks/sync/requests.js';
 import { type ShardRecord, shardRecordOf } from '../../schema/shards/layout.js';
 import { SYNC_TEXT_BYTES_MAX } from '../../schema/shards/sync-commands.js';
-import type { ShardConfigPage } from './shard-reads.js';
+import type { ShardConfigPage } from '../read/shard-reads.js';
 
 export interface ExchangeRequest {
   /** The ids of the cluster that is asked, and of the one that asks. */

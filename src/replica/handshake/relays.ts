@@ -12,10 +12,10 @@ import { RELAYS_MAX } from '../limits.js';
 import { RETRY_LIMIT_MS, replyLimit } from '../quotas/node-quotas.js';
 import { reserveOf } from '../quotas/operator-reserve.js';
 import { isBeyondShare } from '../quotas/share.js';
-import type { ReadContext } from './context.js';
+import type { HandshakeContext } from './context.js';
 
 /** Why this connection cannot be relayed, whoever leads; null if it can. */
-function obstacleOf({ watches }: ReadContext, connection: Connection): string | null {
+function obstacleOf({ watches }: HandshakeContext, connection: Connection): string | null {
   const { origin, transport, unanswered, waiting } = connection;
   if (origin.isRelayed === true) return 'this connection is relayed already';
   if (origin.isMember || transport.relay === undefined) {
@@ -27,7 +27,7 @@ function obstacleOf({ watches }: ReadContext, connection: Connection): string | 
 
 /** The leader counts a caller only after its hello, so a silent one must be bounded here. */
 function fullAccountOf(
-  { relays, options }: ReadContext,
+  { relays, options }: HandshakeContext,
   connection: Connection,
 ): string | undefined {
   return connection.accounts.find((account) => {
@@ -40,7 +40,7 @@ function fullAccountOf(
   })?.key;
 }
 
-export function admitRelay(state: ReadContext, request: PendingRead): void {
+export function admitRelay(state: HandshakeContext, request: PendingRead): void {
   const { connection, correlation } = request;
   const { raft, relays, options } = state;
   followLeader(state);
@@ -63,14 +63,14 @@ export function admitRelay(state: ReadContext, request: PendingRead): void {
 }
 
 /** Runs in each turn. */
-export function advanceRelays(state: ReadContext): void {
+export function advanceRelays(state: HandshakeContext): void {
   const { relays } = state;
   if (relays.all.size === 0) return;
   followLeader(state);
   for (let relay = relays.takeQueued(); relay; relay = relays.takeQueued()) dial(state, relay);
 }
 
-export function expireRelays(state: ReadContext, nowUs: number): void {
+export function expireRelays(state: HandshakeContext, nowUs: number): void {
   const { queued, dialling } = state.relays;
   if (queued.size + dialling.size === 0) return;
   for (const relay of [...queued, ...dialling]) {
@@ -79,7 +79,7 @@ export function expireRelays(state: ReadContext, nowUs: number): void {
 }
 
 /** A follower that only misses its leader keeps the relays, since that one may just be busy. */
-function followLeader(state: ReadContext): void {
+function followLeader(state: HandshakeContext): void {
   const { raft, relays } = state;
   const isSameLeader = raft.leaderId === relays.leaderId || raft.leaderId === 0;
   if (isSameLeader && raft.term === relays.term) return;
@@ -88,7 +88,7 @@ function followLeader(state: ReadContext): void {
   for (const relay of [...relays.all.values()]) end(state, relay);
 }
 
-function dial(state: ReadContext, relay: Relay): void {
+function dial(state: HandshakeContext, relay: Relay): void {
   const { relays, options } = state;
   const { transport } = relay.request.connection;
   assert(transport.relay !== undefined, 'relays: the transport was checked at admission');
@@ -105,7 +105,7 @@ function dial(state: ReadContext, relay: Relay): void {
 }
 
 /** The caller may have sent more while the leader was dialled, and those replies would be lost. */
-function open(state: ReadContext, relay: Relay): void {
+function open(state: HandshakeContext, relay: Relay): void {
   const { connection, correlation } = relay.request;
   const obstacle = obstacleOf(state, connection);
   if (obstacle !== null) {
@@ -119,17 +119,17 @@ function open(state: ReadContext, relay: Relay): void {
   assert(connection.closed, 'relays: this node writes nothing more to a relayed connection');
 }
 
-function end(state: ReadContext, relay: Relay): void {
+function end(state: HandshakeContext, relay: Relay): void {
   state.relays.end(relay);
   if (!relay.isOpen) redirect(state, relay.request);
 }
 
-function accept(state: ReadContext, { connection, correlation }: PendingRead): void {
+function accept(state: HandshakeContext, { connection, correlation }: PendingRead): void {
   encodePong(connection.beginItem(), correlation, -1);
   finishReply(state, connection);
 }
 
-function redirect(state: ReadContext, { connection, correlation }: PendingRead): void {
+function redirect(state: HandshakeContext, { connection, correlation }: PendingRead): void {
   if (state.raft.leaderId !== 0) replyNotLeader(state, connection, correlation);
   else replyRefusal(state, connection, correlation, ErrorCode.NoQuorum);
 }

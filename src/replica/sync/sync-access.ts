@@ -18,7 +18,7 @@ import { peerOf } from '../../core/locks/sync/sync-state.js';
 import { FEATURE_LEVEL_FLOOR } from '../../schema/commands.js';
 import type { ShardRecord } from '../../schema/shards/layout.js';
 import type { Connection } from '../connections/connection.js';
-import type { ReadContext } from './context.js';
+import type { ReadContext } from '../read/context.js';
 
 export function keyOf({ access }: ReadContext, token: string): string {
   return access.port.hashToken(textBytes(token));
