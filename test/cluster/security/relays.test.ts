@@ -63,7 +63,7 @@ t.test('the leader answers, and knows nothing of the hello at the follower', asy
   const wire = await relayed(t);
   t.equal((await wire.call(operationOf(Commands.Status, {}))).code, ErrorCode.Unauthenticated);
   t.equal(decodeHandshake(await wire.hello(token))?.nodeId, leader);
-  t.equal((await wire.call(RELAY)).code, ErrorCode.BadRequest, 'there is no second hop');
+  t.equal((await wire.call(RELAY)).code, ErrorCode.BadRequest, 'a relay is not relayed again');
   await relaysAre(1);
   wire.close();
   await relaysAre(0);

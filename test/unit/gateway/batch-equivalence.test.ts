@@ -11,7 +11,7 @@ const sometimes = <Value>(value: fc.Arbitrary<Value>) =>
   fc.oneof({ weight: 5, arbitrary: fc.constant(undefined) }, { weight: 1, arbitrary: value });
 const NAME = fc.constantFrom('x', 'y/é', 'z%2F"\\', 'a b', 'p', 'q', 'r', 's', 'x\u0001');
 
-/** With plain terms, these take the fast path if the batch has the secret. */
+/** Without further terms, these take the fast path if the batch has the secret. */
 const NO_SECRET = ['no secret', 'no secret', 'no secret'];
 
 const ACQUIRE = fc.record({
@@ -77,7 +77,7 @@ interface Side {
   readonly audits: readonly string[];
 }
 
-async function plainSide(t: Test): Promise<Side> {
+async function directSide(t: Test): Promise<Side> {
   const answered: string[] = [];
   const count = (route: string, status: number) => answered.push(`${route} ${status}`);
   return { base: `http://${await serve(t, loneShards().main, count)}`, answered, audits: [''] };
@@ -232,7 +232,7 @@ async function compare(t: Test, alone: Side, batched: Side): Promise<void> {
 }
 
 t.test('an item has the result, the events and the metric of the request alone', async (t) => {
-  await compare(t, await plainSide(t), await plainSide(t));
+  await compare(t, await directSide(t), await directSide(t));
 });
 
 t.test('with shards too', async (t) => {

@@ -14,7 +14,7 @@ function answerOf(results: readonly string[]): unknown {
   const call = new HttpCall(head, { respond } as ResponsePort);
   const node = () => ({ nodeId: 1, leaderId: 1 });
   const response = new BatchResponse(call, results.length, node, { count: () => undefined });
-  for (const text of results) response.putPlain(response.addPlain(), 200, JSON.stringify(text));
+  for (const text of results) response.putFast(response.addFast(), 200, JSON.stringify(text));
   return body;
 }
 

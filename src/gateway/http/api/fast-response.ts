@@ -11,7 +11,7 @@ import type { Asked } from './responses.js';
 import type { Route } from './route.js';
 
 /** Characters that JSON does not escape. A surrogate is left to JSON, since it may be alone. */
-const PLAIN = /^[ !#-[\]-\ud7ff\ue000-\uffff]*$/;
+const UNESCAPED = /^[ !#-[\]-\ud7ff\ue000-\uffff]*$/;
 
 /** The body for a successful reply, or null if it needs answerOf. */
 export function fastResponse({ command }: Route, reply: Reply, asked: Asked): string | null {
@@ -24,7 +24,7 @@ export function fastResponse({ command }: Route, reply: Reply, asked: Asked): st
 }
 
 function escaped(text: string): string {
-  return PLAIN.test(text) ? text : JSON.stringify(text).slice(1, -1);
+  return UNESCAPED.test(text) ? text : JSON.stringify(text).slice(1, -1);
 }
 
 function leftMs(expiresAt: number, clusterTimeMs: number): number {

@@ -65,22 +65,22 @@ export class BatchResponse {
 
   /** Returns the call of the next item. `body` is for a call that reads its own. */
   add(head: RequestHead, body = ''): HttpCall {
-    return this.open(this.addPlain(), head, body).call;
+    return this.open(this.addFast(), head, body).call;
   }
 
-  /** Returns the position of the next item. It ends with putPlain, or gets a call later. */
-  addPlain(): number {
+  /** Returns the position of the next item. It ends with putFast, or gets a call later. */
+  addFast(): number {
     this.queue.count(1);
     this.added += 1;
     return this.added - 1;
   }
 
-  putPlain(at: number, status: number, text: string): void {
+  putFast(at: number, status: number, text: string): void {
     this.queue.count(-1);
     this.put(at, status, text);
   }
 
-  callOfPlain(at: number): HttpCall {
+  callOfFast(at: number): HttpCall {
     const item = this.open(at, this.call.head, '');
     if (this.call.isGone) item.disconnected();
     return item.call;

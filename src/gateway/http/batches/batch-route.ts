@@ -31,7 +31,7 @@ import { deadlineOf, RequestHead } from '../requests/request-head.js';
 import type { OperationMeter, OperationRoutes } from '../routes/operation-routes.js';
 import { BatchQueue } from './batch-queue.js';
 import { BatchResponse } from './batch-response.js';
-import { PlainItems } from './plain-items.js';
+import { FastItems } from './fast-items.js';
 
 export interface BatchMeter {
   /** Called for each batch whose items are started. */
@@ -142,11 +142,11 @@ export class BatchRoute {
     const { host } = this;
     const response = new BatchResponse(batch, items.length, host.nodeInfo, this.queue);
     host.meter.onBatch(items.length);
-    const plain = this.plainItemsOf(response, caller);
+    const fast = this.fastItemsOf(response, caller);
     try {
-      this.startEach(response, caller, items, plain);
+      this.startEach(response, caller, items, fast);
     } finally {
-      plain?.flush();
+      fast?.flush();
     }
   }
 
@@ -154,14 +154,14 @@ export class BatchRoute {
     response: BatchResponse,
     caller: HttpCaller,
     items: readonly unknown[],
-    plain: PlainItems | null,
+    fast: FastItems | null,
   ): void {
     const { host } = this;
     const batch = response.call;
     let head = headOf(batch.head, '', '');
     for (const given of items) {
-      if (plain?.trySend(given) === true) continue;
-      plain?.flush();
+      if (fast?.trySend(given) === true) continue;
+      fast?.flush();
       const kind = itemKindOf(given);
       const item = readItem(given, kind);
       if (item instanceof BadParameter) {
@@ -178,14 +178,14 @@ export class BatchRoute {
   }
 
   /** Returns null if the router, a limit of the gateway or a bad header could concern an item. */
-  private plainItemsOf(response: BatchResponse, caller: HttpCaller): PlainItems | null {
+  private fastItemsOf(response: BatchResponse, caller: HttpCaller): FastItems | null {
     const { router, authentication, operations, meter, fail } = this.host;
     const { head } = response.call;
     const deadlineMs = deadlineOf(head);
     if (head.query !== '' || deadlineMs === 0 || authentication.hasRate(head.peer)) return null;
     if (router.takes({ routing: null, head }, ACQUIRE.route, '')) return null;
     const upstream = operations.upstreamFor(caller, response.count);
-    return upstream && new PlainItems(response, upstream, deadlineMs, meter, fail);
+    return upstream && new FastItems(response, upstream, deadlineMs, meter, fail);
   }
 
   private startItem(

@@ -1,5 +1,5 @@
 /**
- * The fast path of a batch. It sends plain items without the objects of an HTTP call:
+ * The fast path of a batch. It sends fast items without the objects of an HTTP call:
  * - an acquire of an attached session with a sequence or an id, and no terms but a TTL and a wait;
  * - a release that has only its lease.
  *
@@ -35,7 +35,7 @@ import type { BatchResponse } from './batch-response.js';
 
 const OK = 200;
 const WAIT_AT = 7;
-const PLAIN_ID = new RegExp(`^[!-~]{1,${REQUEST_ID_BYTES_MAX}}$`);
+const FAST_ID = new RegExp(`^[!-~]{1,${REQUEST_ID_BYTES_MAX}}$`);
 
 /** Returns the member `kind` of an item that has no other, or else null. */
 function soleMember(item: unknown, kind: string): Json | null {
@@ -45,33 +45,33 @@ function soleMember(item: unknown, kind: string): Json | null {
   return typeof members === 'object' ? (members as Json | null) : null;
 }
 
-function hasOnlyPlainTerms(members: Json): boolean {
+function hasOnlyFastTerms(members: Json): boolean {
   for (const name in members) {
     const value = members[name];
     if (name === 'name' || name === 'session_id') continue;
     if (name === 'sequence' || name === 'request_id') continue;
-    if (name === 'ttl_ms' || name === 'wait_ms' ? isCount(value) : isPlainOption(name, value))
+    if (name === 'ttl_ms' || name === 'wait_ms' ? isCount(value) : isFastOption(name, value))
       continue;
     return false;
   }
   return true;
 }
 
-function isPlainOption(name: string, value: unknown): boolean {
+function isFastOption(name: string, value: unknown): boolean {
   return name === 'acknowledged'
     ? isAcknowledgement(value)
     : (name === 'answer_queued' || name === 'accepts_hold_max') && value === true;
 }
 
-/** Returns the item's sequence or free-form id, or null unless it has exactly one that is plain. */
+/** Returns the item's sequence or printable free-form id, or null unless it has exactly one. */
 function requestOf({ sequence, request_id: id, acknowledged }: Json): number | string | null {
   if (id === undefined) return isCount(sequence) && sequence > 0 ? sequence : null;
   const isAlone = sequence === undefined && acknowledged === undefined;
-  return isAlone && typeof id === 'string' && PLAIN_ID.test(id) ? id : null;
+  return isAlone && typeof id === 'string' && FAST_ID.test(id) ? id : null;
 }
 
-/** The plain items of one batch. */
-export class PlainItems {
+/** The fast items of one batch. */
+export class FastItems {
   readonly startedMs = performance.now();
   private readonly trace: Uint8Array | null;
   private session: NamedSession | null = null;
@@ -93,7 +93,7 @@ export class PlainItems {
     if (item === null) return false;
     const { upstream, deadlineMs } = this;
     upstream.gather();
-    item.at = this.response.addPlain();
+    item.at = this.response.addFast();
     item.correlation = upstream.send(
       item.operation,
       deadlineMs,
@@ -108,8 +108,8 @@ export class PlainItems {
     this.upstream.flush();
   }
 
-  private acquireOf(members: Json | null): PlainItem | null {
-    if (members === null || !hasOnlyPlainTerms(members)) return null;
+  private acquireOf(members: Json | null): FastItem | null {
+    if (members === null || !hasOnlyFastTerms(members)) return null;
     const { name, acknowledged = null, ttl_ms: ttlMs = null, wait_ms: waitMs } = members;
     if (typeof name !== 'string' || name === '' || name.length > NAME_BYTES_MAX) return null;
     const request = requestOf(members);
@@ -124,21 +124,21 @@ export class PlainItems {
     else if (ttlMs !== null) operation.push(ttlMs as PackValue);
     if (members['accepts_hold_max']) putField(operation, Commands.Acquire, 'acceptsHoldMax', true);
     if (typeof request === 'string') {
-      return new PlainItem(this, ACQUIRE.route, operation, name, session, null, request);
+      return new FastItem(this, ACQUIRE.route, operation, name, session, null, request);
     }
     this.meter.onSequence();
     const sequenced = { sequence: request, session_id: idText };
-    return new PlainItem(this, ACQUIRE.route, operation, name, session, sequenced, '');
+    return new FastItem(this, ACQUIRE.route, operation, name, session, sequenced, '');
   }
 
-  private releaseOf(members: Json | null): PlainItem | null {
+  private releaseOf(members: Json | null): FastItem | null {
     if (members === null) return null;
     for (const name in members) if (name !== 'lease_id') return null;
     const text = members['lease_id'];
     const lease = typeof text === 'string' ? bytesOfHex(text) : null;
     if (lease === null) return null;
     const operation = [CommandKind.Release, null, null, null, this.trace, lease].slice();
-    return new PlainItem(this, RELEASE.route, operation, text as string, null, null, '');
+    return new FastItem(this, RELEASE.route, operation, text as string, null, null, '');
   }
 
   private attached(idText: unknown): NamedSession | null {
@@ -151,7 +151,7 @@ export class PlainItems {
   }
 }
 
-class PlainItem implements Caller, Asked {
+class FastItem implements Caller, Asked {
   /** Its position in the batch. */
   at = 0;
   correlation = 0;
@@ -159,7 +159,7 @@ class PlainItem implements Caller, Asked {
   readonly nodeId = 0;
 
   constructor(
-    private readonly batch: PlainItems,
+    private readonly batch: FastItems,
     private readonly route: Route,
     readonly operation: readonly PackValue[],
     readonly subject: string,
@@ -185,7 +185,7 @@ class PlainItem implements Caller, Asked {
       this.leave((exchange) => exchange.onReply(reply));
       return;
     }
-    response.putPlain(this.at, OK, text);
+    response.putFast(this.at, OK, text);
     this.done(OK);
   }
 
@@ -197,7 +197,7 @@ class PlainItem implements Caller, Asked {
   private leave(tell: (exchange: Exchange) => void): void {
     const { batch, route, operation, waitMs, session } = this;
     const { response, upstream, deadlineMs } = batch;
-    const call = response.callOfPlain(this.at);
+    const call = response.callOfFast(this.at);
     call.sequenced = this.sequenced;
     call.onError = (error) => batch.fail(call, error);
     const forwarded = {
