@@ -47,8 +47,7 @@ export const PORT_FLAGS = {
     'http-engine',
     oneOf(['auto', 'uws', 'node']),
     'auto',
-    'HTTP server: uWebSockets.js or Node’s own; auto takes uWebSockets.js when the installed ' +
-      'build loads and parses correctly',
+    'HTTP server: uWebSockets.js or Node’s own; auto means node',
   ),
   httpNames: repeated(
     'http-name',

@@ -1,5 +1,5 @@
 /**
- * Chooses the node's HTTP engine, and logs the choice with its reason.
+ * Chooses the node's HTTP engine, and logs the choice.
  *
  * It runs before anything is opened, so that a start with an engine that is not available leaves
  * no trace in the data directory.
@@ -17,8 +17,8 @@ import { UWS_OPEN_FILES_LEAST } from './limits.js';
 import type { ServeOptions } from './serve-options.js';
 
 const KEY_WARNING =
-  '. An acquire, and the opening or take-over of a session, is therefore refused if it has an ' +
-  'Idempotency-Key header. Use --http-engine node unless all callers send request_id instead';
+  'with uWebSockets.js, an acquire, and the opening or take-over of a session, is refused if it ' +
+  'has an Idempotency-Key header. Use --http-engine node unless all callers send request_id';
 
 const UWS_REPLACED =
   'half of the open files are in use, and uWebSockets.js cannot bound its connections: ' +
@@ -35,27 +35,22 @@ function lackOfUws({ tlsFiles, connectionsPerAddress }: ServeOptions, filesLimit
   return connectionsPerAddress === undefined ? '' : 'uWebSockets.js cannot count connections';
 }
 
-/** Null for a node without an HTTP port. Rejects with EngineUnavailable. */
-export async function openHttpEngine(
+/** Null for a node without an HTTP port. Throws EngineUnavailable. */
+export function openHttpEngine(
   options: ServeOptions,
   policy: PortPolicy,
   logger: Logger,
   threads: IoThreads | null,
   filesLimit: number,
-): Promise<HttpEngine | null> {
+): HttpEngine | null {
   if (options.http === null) return null;
-  const lack = options.httpEngine === 'node' ? '' : lackOfUws(options, filesLimit);
-  if (lack !== '' && options.httpEngine === 'uws') {
+  const lack = options.httpEngine === 'uws' ? lackOfUws(options, filesLimit) : '';
+  if (lack !== '') {
     logger.warn({}, `--http-engine uws is ignored, and Node's engine serves: ${lack}`);
   }
-  const choice = await chooseEngine(lack === '' ? options.httpEngine : 'node');
-  const { engine } = choice;
-  const uwsProblem = lack || choice.uwsProblem;
-  const reason = uwsProblem === '' ? {} : { reason: uwsProblem };
-  logger.info({ engine: engine.name, ...reason }, 'HTTP engine chosen');
-  if (engine.name === 'uws' && uwsProblem !== '') {
-    logger.warn({}, `${uwsProblem}${engine.cutsHeaderValues ? KEY_WARNING : ''}`);
-  }
+  const engine = lack === '' ? chooseEngine(options.httpEngine) : NODE_ENGINE;
+  logger.info({ engine: engine.name }, 'HTTP engine chosen');
+  if (engine.name === 'uws') logger.warn({}, KEY_WARNING);
   const events = {
     onReplaced: () => logger.warn({}, UWS_REPLACED),
     onFailed: ({ message }: Error) => logger.error({ reason: message }, 'the HTTP port is closed'),

@@ -75,7 +75,7 @@ export async function startNode(
     if (!options.allowsUnsafeStorage) demandFitStorage(options.dataDirectory);
     const threads = await openIoThreads(options.ioThreads, security, logger, onThreadFailure);
     cleanup.add(() => threads?.close());
-    const chosen = await openHttpEngine(options, security, logger, threads, files.limit);
+    const chosen = openHttpEngine(options, security, logger, threads, files.limit);
     const probes = chosen && options.http && new StartupPort(chosen, options.http, options);
     cleanup.add(() => probes?.close());
     // If the port is taken because this node runs already, the log's lock says so more clearly.

@@ -17,7 +17,6 @@ t.test('only net/dial.ts opens a socket for the client and peer protocols', asyn
   const dials =
     /\b(net|tls)\s*\.connect\(|\bcreateConnection\b|\bconnect\b[^;]*from '(node:)?(net|tls)'/;
   t.strictSame(filesWith(dials), [
-    'gateway/http/engines/parser-probe.ts', // HTTP, to a server in the same process
     'gateway/shards/remote-hops.ts', // gives an HTTP agent the sockets of net/dial.ts
     'net/dial.ts',
     'net/tls/node-certificate.ts', // a handshake in memory

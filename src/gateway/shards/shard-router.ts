@@ -162,7 +162,7 @@ export class ShardRouter {
     body: Buffer,
   ): RoutedRequest | BadParameter {
     const { head } = call;
-    const fault = keyFault(route, head, this.options.engine.cutsHeaderValues);
+    const fault = keyFault(route, head, this.options.engine.name === 'uws');
     if (fault !== '') return new BadParameter(HttpHeader.Key, fault);
     if (deadlineOf(head) > 0)
       return readRequest(call, { route, subject, isSocket: !!accept }, body);

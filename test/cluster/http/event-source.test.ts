@@ -36,7 +36,7 @@ function retried(code: string) {
 
 /** A gateway on a port that was starting, whose replica refuses every caller with `refuse()`. */
 async function refusing(t: Test, wanted: 'node' | 'uws', refuse: () => number) {
-  const { engine } = await chooseEngine(wanted);
+  const engine = chooseEngine(wanted);
   const port = new StartupPort(engine, { host, port: 0 }, { nodeId: 1, httpPrefix: '' });
   const url = `http://${host}:${await port.listen()}`;
   await t.rejects(
@@ -110,7 +110,7 @@ for (const engine of ['node', 'uws'] as const) {
 }
 
 t.test('an EventSource beyond --connections-per-address is told to retry', async (t) => {
-  const { engine } = await chooseEngine('node');
+  const engine = chooseEngine('node');
   const handlers = { onCall: () => t.fail('it was served'), onUpgrade: () => null };
   const server = engine.createServer(handlers, { ...OPEN_POLICY, connectionsPerAddress: 0 });
   const url = `http://${host}:${await server.listen(host, 0)}`;

@@ -18,7 +18,6 @@ export async function serve(
   let server!: NodeServer;
   const engine: HttpEngine = {
     name: 'node',
-    cutsHeaderValues: false,
     createServer: (handlers) => (server = new NodeServer(handlers)),
   };
   const gateway = new HttpGateway({

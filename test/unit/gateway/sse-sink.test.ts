@@ -25,7 +25,7 @@ for (const name of ['node', 'uws'] as const) {
           sink.send('big', revision, DATA);
         t.ok(sink.isBlocked);
       };
-      const server = (await chooseEngine(name)).engine.createServer({
+      const server = chooseEngine(name).createServer({
         onCall,
         onUpgrade: () => null,
       });

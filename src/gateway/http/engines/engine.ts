@@ -56,8 +56,6 @@ export interface HttpServer {
 
 export interface HttpEngine {
   readonly name: 'node' | 'uws';
-  /** True when the parser removes non-ASCII bytes from the ends of header values. */
-  readonly cutsHeaderValues: boolean;
   /** Only Node's engine applies a policy and uses I/O threads. */
   createServer(handlers: HttpHandlers, policy?: PortPolicy, threads?: IoThreads | null): HttpServer;
 }

@@ -22,8 +22,8 @@ const GRANTING: readonly unknown[] = [
 /**
  * What is wrong with the request's key, or ''.
  *
- * @param mayBeCut true when the engine removes non-ASCII bytes from the ends of header values. Any
- *   key may then be what is left of several, as `42` is of `北京42` and `上海42`.
+ * @param mayBeCut true under uWebSockets.js, which removes non-ASCII bytes from the ends of header
+ *   values. Any key may then be what is left of several, as `42` is of `北京42` and `上海42`.
  */
 export function keyFault(route: Route, head: RequestHead, mayBeCut: boolean): string {
   const { key, hasTwoKeys } = head;

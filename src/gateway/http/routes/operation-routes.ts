@@ -279,7 +279,7 @@ export class OperationRoutes {
     if (sequence !== undefined && head.key === '') return sequence;
     const advice =
       sequence === undefined
-        ? keyFault(route, head, this.options.engine.cutsHeaderValues)
+        ? keyFault(route, head, this.options.engine.name === 'uws')
         : KEY_WITH_SEQUENCE;
     if (advice !== '') {
       answerBad(call, this.nodeInfo(), HttpHeader.Key, advice);
