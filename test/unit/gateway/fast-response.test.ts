@@ -42,5 +42,5 @@ t.test('a fast response has exactly the text of the general one', async (t) => {
     }
   }
   t.strictSame(differences.slice(0, 3), []);
-  t.strictSame([...served], ['acquire', 'renew', 'release', 'campaign', 'proclaim', 'resign']);
+  t.strictSame([...served], ['acquire', 'release', 'campaign', 'resign']);
 });

@@ -1,8 +1,8 @@
 /**
  * Serves `POST /v1/batch`, which carries many acquires and releases in one request.
  *
- * Invariant: an item becomes a call of its own with the credentials of its batch, and takes the
- * same steps as a request that came alone. The batch itself grants no right and uses no quota.
+ * Invariant: an item becomes an operation of its own with the credentials of its batch, and meets
+ * the checks of a request that came alone. The batch itself grants no right and uses no quota.
  *
  * For example, a caller may lock `a/`, has two requests left in its rate, and sends acquires of
  * `b/1`, `a/1` and `a/2`. The results are those of three requests: FORBIDDEN, and then whatever the

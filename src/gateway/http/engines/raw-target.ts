@@ -1,8 +1,9 @@
 /**
  * Serves a request whose target has UTF-8 that is not percent-encoded, as in curl's `?prefix=café`.
  *
- * Node's parser rejects such bytes, and the API accepts them. The rejected request is given to a
- * new parser with those bytes percent-encoded. Its connection closes after the response.
+ * The HTTP reference promises this, because curl sends a query as it was typed. Node's parser
+ * rejects such bytes, and has no option to accept them. So the rejected request is given to a new
+ * parser with those bytes percent-encoded. Its connection closes after the response.
  */
 import type { Duplex } from 'node:stream';
 import { SocketStream } from './socket-stream.js';

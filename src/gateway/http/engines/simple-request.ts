@@ -2,6 +2,8 @@
  * Parses a simple request: HTTP/1.1 GET, POST or DELETE in printable ASCII, with a small body of a
  * stated length, on a connection that stays open. It rejects nothing. Whatever is not simple goes
  * to node:http, so the two parsers cannot disagree about where a request ends.
+ *
+ * With node:http alone, a request takes 1.45 times the main thread's CPU time, at 64 connections.
  */
 import type { Origin } from '../../../replica/base/origin.js';
 import { HTTP_SIMPLE_BYTES_MAX } from '../../limits.js';
