@@ -90,7 +90,7 @@ export function runQuery(state: DispatchContext, read: PendingRead): void {
 
 type Handler = (state: DispatchContext, read: PendingRead) => void;
 
-/** The type requires a handler for every query of the schema. read-rounds.ts serves enqueued reads. */
+/** The type requires a handler for every query. read-rounds.ts serves enqueued reads. */
 const HANDLERS_BY_NAME: Record<keyof QueryCommands, Handler> = {
   Hello: handleHello,
   Ping: ping,
