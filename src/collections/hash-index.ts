@@ -30,7 +30,7 @@ const CAPACITY_QUADRUPLED = 1 << 19;
 const LOAD_MIN = 1 / 8;
 const CAPACITY_SHRUNK_MIN = 1_024;
 
-/** The two tables of a resize. Hashes whose old home is below `copied` belong to the new one. */
+/** The two tables of a resize. A hash whose old home is below `copied` is in the new table. */
 class Doubling {
   readonly grown: Int32Array;
   readonly grownShift: number;
@@ -92,7 +92,7 @@ export class HashIndex {
     for (let at = 0; at < count; at += 1) {
       bits |= entries[2 * (Math.imul(hashes[at]!, GOLDEN) >>> shift)]!;
     }
-    // Without a use of the loads, the compiler would remove them.
+    // Store the result, or the compiler would remove the loads as unused.
     this.findHash = bits;
   }
 
@@ -188,7 +188,7 @@ export class HashIndex {
       if (held === 0) break;
       const hash = entries[2 * at]!;
       const home = Math.imul(hash, GOLDEN) >>> this.shift;
-      // It may move when its home is not between the gap and itself, counted around the end.
+      // An entry may fill the gap unless its home lies between the gap and itself, cyclically.
       if (((at - home) & mask) < ((at - gap) & mask)) continue;
       entries[2 * gap] = hash;
       entries[2 * gap + 1] = held;
@@ -222,7 +222,7 @@ export class HashIndex {
     this.shift = shift;
   }
 
-  /** The originals stay in the old table, where no search for their hashes looks any more. */
+  /** Copies some entries to the new table. The originals stay, but no search reaches them. */
   private copySome(doubling: Doubling): void {
     const { old, oldShift, copied: from } = doubling;
     const positions = old.length >> 1;

@@ -16,12 +16,12 @@ export class ValueCounts {
     return this.heap.length;
   }
 
-  /** Infinity if there is none. */
+  /** The least value that is present; Infinity if there is none. */
   get least(): number {
     return this.heap[0]?.value ?? Number.POSITIVE_INFINITY;
   }
 
-  /** A negative `change` removes the value so many times. */
+  /** Adds `change` copies of the value. A negative `change` removes that many. */
   add(value: number, change: number): void {
     const { items, heap } = this;
     const item = items.get(value) ?? { value, count: 0, position: heap.length };
