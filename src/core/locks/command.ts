@@ -37,8 +37,8 @@ class CommandRecord {
    */
   hasOptions = true;
   /**
-   * False if it has no option, or only `accepts_hold_max`. Python and Go always send that, but it
-   * matters only under a policy.
+   * False if the command has no option other than `accepts_hold_max`. The Python and Go clients
+   * always send that option, but it matters only under a policy.
    */
   hasTerms = true;
   kind = 0;

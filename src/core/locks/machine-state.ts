@@ -193,7 +193,7 @@ export class MachineState {
     this.results.usage = this.usage;
   }
 
-  /** A lock leaves a record, or else has raised the floor. So has a restore. */
+  /** True after any grant or restore. A granted lock keeps a record, or has raised `idleFloor`. */
   get hasGranted(): boolean {
     return this.locks.count > 0 || this.idleFloor > 0;
   }

@@ -14,12 +14,12 @@ import { allowedHoldMs } from './snapshot/restored-state.js';
 
 export const FEATURE_LEVEL_RESTART_GRACE = 13;
 
-/** The old nodes have their own settings, so the period is never less than it was at first. */
+/** A restarted grace period is at least the original one, as the old nodes' settings may differ. */
 export function fullGraceMs(state: MachineState): number {
   return Math.max(restoreOf(state)?.graceMs ?? 0, allowedHoldMs(state.settings));
 }
 
-/** Starts the period of a shard that has rejoined. It may be longer than that of its restore. */
+/** Starts the grace period of a shard that has rejoined. It may exceed that of its restore. */
 export function beginGrace(state: MachineState, graceMs: number): void {
   state.grantsFrom = Math.max(state.grantsFrom, state.now + graceMs);
   const record = restoreOf(state);
@@ -27,7 +27,7 @@ export function beginGrace(state: MachineState, graceMs: number): void {
   if (graceMs > record.graceMs) state.access.put('switch', Switch.Restored, { ...record, graceMs });
 }
 
-/** Call it before the state's time becomes `stampMs`, which is that of the new entry. */
+/** Restarts the grace period at `stampMs`. Call it before `state.now` advances to that stamp. */
 export function restartGrace(state: MachineState, stampMs: number): void {
   const isInGrace = state.grantsFrom > state.now;
   if (!isInGrace && state.leases.count + state.waits.count > 0) return;

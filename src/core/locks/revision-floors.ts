@@ -1,16 +1,16 @@
 /**
  * The floors to which the revision counter is raised, so that tokens rise above those of a state
- * that was lost (I2). No counter grows faster than the clock's floor, so one that was raised to it
- * stays below it. A floor never lowers the counter.
+ * that was lost (I2). A floor follows the wall clock and grows faster than any counter, so a later
+ * floor exceeds all tokens issued since an earlier one. No floor lowers the counter.
  */
 import { MS_PER_S } from '../../collections/units.js';
 import { RESTORED_REVISION_MAX } from '../../limits.js';
 
 /** Revisions for each second of the wall clock: no cluster grants faster. */
 export const REVISIONS_PER_SECOND = 2 ** 20;
-/** The revision bump where the clock cannot be relied on. It lasts for twelve days. */
+/** Added to the counter if the clock is unreliable. It equals twelve days of the clock's floor. */
 export const RESTORE_REVISION_BUMP = 2 ** 40;
-/** No election raises the counter further. That is the year 2089, and leaves room for 512 bumps. */
+/** The highest floor of an election. Clocks reach it in 2089, and it leaves room for 512 bumps. */
 export const ELECTION_FLOOR_MAX = (RESTORED_REVISION_MAX / 8) * 7;
 /** A restore or a rejoin allows for lost nodes whose clocks were this far ahead of its own. */
 export const CLOCK_SKEW_SECONDS = 60;
@@ -34,8 +34,8 @@ export function secondReaching(revision: number): number {
 }
 
 /**
- * What to add to a counter that was found above restoreFloor(unixSeconds), and otherwise 0. Its
- * lead shows only a part of the clocks' error, because the election was earlier.
+ * What to add to a counter that was found above restoreFloor(unixSeconds), and otherwise 0. The
+ * counter's lead understates how fast the clocks were, since it has shrunk since the last election.
  */
 export function bumpWhenAhead(revision: number, unixSeconds: number): number {
   if (revision <= restoreFloor(unixSeconds)) return 0;

@@ -8,7 +8,7 @@ import { ELECTION_FLOOR_MAX } from './revision-floors.js';
 
 const CLUSTER = { principal: PRINCIPAL_CLUSTER };
 
-/** Raises the counter above `floor`, with the event that explains the gap, unless it is there. */
+/** Raises the counter above `floor` and emits an event for the gap. A lower floor does nothing. */
 export function jumpTo(state: MachineState, floor: number): void {
   const before = state.revision;
   if (floor <= before) return;

@@ -22,7 +22,7 @@ export interface HardState {
 export interface Loss {
   readonly index: number;
   readonly term: number;
-  /** True if a leader has lacked entries that this node has committed. */
+  /** True if this node has committed entries that a leader turned out to lack. */
   readonly isAhead: boolean;
 }
 

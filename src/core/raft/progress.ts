@@ -20,9 +20,9 @@ export class Progress {
   isActive = false;
   /** The value of isActive at the last CheckQuorum. Only the host reads it. */
   wasActive = false;
-  /** Its last heartbeat reply says that matchIndex is no longer true. Only the host reads it. */
+  /** The follower's last heartbeat reply says that it has lost entries. Only the host reads it. */
   hasLostEntries = false;
-  /** It has committed more than this leader's log has, so none of its answers counts. */
+  /** The follower has committed entries beyond this leader's log, so its acks are ignored. */
   isAhead = false;
   /** Probe only: an append is out; the next goes after an answer or a heartbeat's answer. */
   isProbeSent = false;
@@ -124,7 +124,7 @@ export class Progress {
       return true;
     }
     if (this.nextIndex - 1 !== refusedIndex) return false;
-    // A follower that has lost entries would refuse the same probe again, as fast as it is sent.
+    // Do not probe again at once: a follower that has lost entries would refuse in a tight loop.
     if (refusedIndex <= this.matchIndex) return false;
     this.nextIndex = Math.max(Math.min(refusedIndex, probeIndex + 1), this.matchIndex + 1);
     this.isProbeSent = false;

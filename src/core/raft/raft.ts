@@ -148,7 +148,7 @@ export class Raft {
   get commitIndex(): number {
     return this.state.commitIndex;
   }
-  /** True while this node lacks entries that it has acknowledged, or a leader has lacked them. */
+  /** True while this node lacks entries that it acknowledged, or has ones that a leader lacked. */
   get hasLostEntries(): boolean {
     return this.state.lostIndex > this.state.log.lastIndex || this.state.isAhead;
   }
@@ -233,7 +233,7 @@ export class Raft {
    * effects.resetTo), and false if the log already holds what it covers.
    */
   installSnapshot(index: number, term: number, members: Members): boolean {
-    // Its source may be in a later term. The old leader would take this node for one that is ahead.
+    // Adopt the snapshot's term, or a leader of an older term would mark this node as ahead.
     if (term > this.state.term) becomeFollower(this.state, term, 0);
     return installSnapshot(this.state, index, term, members);
   }

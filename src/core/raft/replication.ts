@@ -24,7 +24,7 @@ import { continueTransfer } from './transfer.js';
 /** Follower: takes the leader's entries (Raft §5.3), answers when they are durable. */
 export function handleAppend(state: RaftState, message: Message): void {
   const log = state.log;
-  // Reverted nodes can use a term again, so even a match would not prove that the logs agree.
+  // A node that is ahead takes no entry: reverted nodes can reuse a term, so a match is no proof.
   if (state.isAhead) return;
   if (message.index < state.commitIndex) {
     // Committed entries always match, so the leader can continue from the commit index.
@@ -32,7 +32,7 @@ export function handleAppend(state: RaftState, message: Message): void {
     return;
   }
   if (!log.isMatch(message.index, message.logTerm)) {
-    // A term of 0 is one that the leader has compacted.
+    // `logTerm` is 0 if the leader has compacted that entry, which proves no conflict.
     if (message.index === state.commitIndex && message.logTerm > 0) setAhead(state, true);
     const reply = newMessage(state, MessageKind.AppendReply, message.from);
     reply.reject = true;
@@ -98,7 +98,7 @@ function acknowledge(state: RaftState, to: number, index: number): void {
  * already covers the snapshot, the host fetches it and calls installSnapshot.
  */
 export function handleSnapshotOffer(state: RaftState, message: Message): void {
-  // Its log is the only record of what the leader has forgotten.
+  // A node that is ahead keeps its log, which is the only copy of the entries the leader has lost.
   if (state.isAhead) return;
   if (message.index <= state.commitIndex) {
     acknowledge(state, message.from, state.commitIndex);
@@ -180,7 +180,7 @@ export function handleSnapshotReply(state: RaftState, message: Message): void {
 
 function handleMatch(state: RaftState, progress: Progress, index: number): void {
   if (index > state.log.lastIndex) progress.isAhead = true;
-  // It would go on acknowledging its own commit index, whatever this leader stores there.
+  // A follower that is ahead acknowledges its own entries, which may differ from this leader's.
   if (progress.isAhead) return;
   const isNews = progress.onMatched(index);
   const isCaughtUp =

@@ -42,7 +42,7 @@ function tickLeader(state: RaftState): void {
   state.commitLag.track(state.commitIndex, state.log.lastIndex);
   state.diskLag.track(state.durableIndex, state.commitIndex);
   if (state.transferTarget !== 0) {
-    // A transfer that fails is followed by a full period of service.
+    // Restart the disk's lag, so that a failed transfer is not followed by another one at once.
     state.diskLag.reset();
     state.transferElapsed += 1;
     if (state.transferElapsed >= transferTicks(state)) state.transferTarget = 0;

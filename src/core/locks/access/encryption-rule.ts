@@ -11,7 +11,7 @@ import type { Change } from './change.js';
 import { Switch } from './records.js';
 
 export const FEATURE_LEVEL_SEEN_ENCRYPTION = 13;
-/** The value of the setting by which a leader reports what it has seen. Nobody else may give it. */
+/** The value of `encryption` that only a leader may set, once every member has a master key. */
 export const SEEN_ENCRYPTED = 'seen';
 
 export function isEncryptionRequired(access: AccessTable): boolean {
@@ -20,7 +20,7 @@ export function isEncryptionRequired(access: AccessTable): boolean {
   );
 }
 
-/** False if a leader's report would change nothing. */
+/** True while encryption is neither required nor explicitly optional, so `seen` would count. */
 export function awaitsEncryption(access: AccessTable): boolean {
   return !isEncryptionRequired(access) && !access.all('switch').has(Switch.PlainAllowed);
 }

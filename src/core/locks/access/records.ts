@@ -149,11 +149,11 @@ export const Switch = {
 export interface RestoreRecord {
   /** The cluster that the restore has created. */
   readonly clusterId: string;
-  /** The ids of the clusters before it, the newest first. A copy has none. */
+  /** The ids of the clusters that it replaces, newest first. Empty if it was restored as a copy. */
   readonly replaces: readonly string[];
   /** When the restored state was saved, in seconds since 1970. */
   readonly savedAt: number;
-  /** How long the holders that the state knew of could still be at work. */
+  /** How long after the restore the leases in the backup could still be in use. */
   readonly estimateMs: number;
   /** The whole grace period. */
   readonly graceMs: number;

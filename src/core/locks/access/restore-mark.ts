@@ -13,7 +13,7 @@ import { ADMIN_ROLE } from '../../../schema/verbs.js';
 import type { MachineState } from '../machine-state.js';
 import { type RestoreRecord, Switch, TOKEN_ID_DIGITS } from './records.js';
 
-/** A record names this many of the clusters that came before. */
+/** A RestoreRecord lists at most this many of the clusters that it replaces. */
 const REPLACED_MAX = 8;
 /** Positions in the hexadecimal id of a restored cluster. */
 const [TIME_AT, ORIGIN_AT] = [14, 22];
@@ -37,12 +37,12 @@ export function restoreOf({ access, clusterId }: MarkedState): RestoreRecord | u
 
 /**
  * The id of a cluster that replaces others: random digits, the time, and the old id's last digits.
- * No backup knows a later restore, but by this two restores of one cluster know their order.
+ * If one backup is restored twice, the time in the two ids tells which restore is the later one.
  */
 export function successorId(oldIds: readonly string[], randomId: string, seconds: number): string {
   const [oldId, olderId = ''] = oldIds;
   if (oldId === undefined) return randomId;
-  // The clock of an earlier restore may have been fast.
+  // The new time must exceed that in the old id, even if the earlier restore had a fast clock.
   const oldTime = areRelated(oldId, olderId) ? parseInt(oldId.slice(TIME_AT, ORIGIN_AT), 16) : 0;
   const time = Math.min(Math.max(seconds, oldTime + 1), 2 ** 32 - 1);
   return randomId.slice(0, TIME_AT) + time.toString(16).padStart(8, '0') + oldId.slice(ORIGIN_AT);
@@ -100,7 +100,7 @@ export function hasGrantedSinceRestore(state: MachineState): boolean {
 
 /** The lowest number of a principal that a closed cluster admits; 0 if it is not closed. */
 export function firstTrusted(state: MachineState): number {
-  // Nodes that do not know the mark may have granted. An upgrade must not shut their clients out.
+  // A cluster that has granted, as under an older version, stays open so its clients keep access.
   if (restoreOf(state) === undefined || hasGrantedSinceRestore(state)) return 0;
   return state.access.get('principal', restorePrincipalOf(state.clusterId))?.number ?? 0;
 }

@@ -31,8 +31,8 @@ export function applyAcquire(state: MachineState, command: Command, outcome: Out
   enterSession(state, command);
   if (answerKnown(state, command, outcome, expireLockIfDue)) return;
   if (redirectsCommand(state, command, outcome)) {
-    // A late copy of a sequence must have no effect once its client has gone on to the owner. A
-    // free-form id goes there under the same id, and may come back.
+    // Store the redirect for a sequence, so that a late copy has no effect here. Store none for a
+    // free-form id: the client reuses it at the owner, and may be sent back here with it.
     if (command.requestKind === RequestKind.Sequence) storeResult(state, command, outcome);
     return;
   }
@@ -41,7 +41,7 @@ export function applyAcquire(state: MachineState, command: Command, outcome: Out
   else if (!mayBeResent(outcome)) storeResult(state, command, outcome);
 }
 
-/** A client that supports a maximum hold says so only when it is asked, under the same id. */
+/** True if `accepts_hold_max` is missing. The client adds it, and retries under the same id. */
 function mayBeResent({ code, blob }: Outcome): boolean {
   return code === OutcomeCode.BadRequest && byteText(blob, 0, blob.length) === 'accepts_hold_max';
 }
@@ -74,7 +74,7 @@ function decide(state: MachineState, command: Command, outcome: Outcome): number
 function findLocks(state: MachineState, command: Command, outcome: Outcome): boolean {
   const { bytes, nameCount } = command;
   const counts = state.countsOf(command.principal);
-  // A command that is applied again has passed this check, and lazy expiry adds no name.
+  // A resumed command passes this check again, because lazy expiry only lowers the counts.
   if (counts.leases + counts.waits + nameCount > state.settings.leasesPerPrincipalMax) {
     refuseField(outcome, OutcomeCode.Limit, 'leases');
     return false;

@@ -127,7 +127,7 @@ function reportRefusal(state: MachineState, command: Command, outcome: Outcome):
   outcome.revision = event.revision;
 }
 
-/** Moves the end of a restore's grace period forward. The sweep then grants the waiters. */
+/** Makes a restore's grace period end earlier. The sweep then grants the waiters. */
 function shortenGrace(state: MachineState, command: Command, outcome: Outcome): void {
   // A grantsFrom of 0 would tell the sweep that no lock is reserved.
   const grantsFrom = Math.max(1, state.now + command.graceMs);

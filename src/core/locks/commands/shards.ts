@@ -129,7 +129,7 @@ function mergeLayout(
   return null;
 }
 
-/** The slots to give. During a detour a slot can only go back, or a retry would miss its result. */
+/** Picks the slots to give. During its detour, a slot may only return to its previous owner. */
 function choose(state: MachineState, command: Command, table: Table, busy: HashSlotSet): Choice {
   const asked = hashSlotsOf(command);
   const limit = command.slotsMax < 0 ? HASH_SLOTS : command.slotsMax;

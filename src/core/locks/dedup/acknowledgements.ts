@@ -36,9 +36,9 @@ export function applyAcknowledgements(
 }
 
 /**
- * Applies the acknowledgements that need no new record, which are all but the unknown sequences
- * behind a gap. Returns BadRequest, and changes nothing, if a pending wait is named. Returns Limit
- * if it has left some out.
+ * Applies the acknowledgements that need no new record. It skips a sequence that has no result and
+ * is above floor + 1, such as 7 while the floor is 4, and then returns Limit. Returns BadRequest,
+ * and changes nothing, if a pending wait is named.
  */
 export function acknowledgeInPlace(state: MachineState, session: number, command: Command): number {
   const { sessions, results } = state;
@@ -126,7 +126,7 @@ function* raiseAckFar(state: MachineState, session: number, ack: number): Job {
     slot = next;
   }
   setAck(state, session, ack);
-  // A command that is applied again finds the ack raised, and does not get this far.
+  // Advance the floor here: the resumed command finds the ack raised, and skips this job.
   advanceFloor(state, session);
 }
 

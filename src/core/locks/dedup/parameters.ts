@@ -136,7 +136,7 @@ function optionFields(command: Command): number {
   return fields;
 }
 
-/** Each call gives a change of the configuration its own `not_after`, also under the same id. */
+/** Only an acquire's `not_after` is compared. A retried configuration change has a new one. */
 function comparedNotAfter({ kind, notAfter }: Command): number {
   return kind === CommandKind.Acquire ? notAfter : -1;
 }

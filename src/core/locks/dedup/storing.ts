@@ -1,4 +1,4 @@
-/** Stores the results of requests: those of sequences in their session, the others for a time. */
+/** Stores request results: in the session for a sequence, for a retention for a free-form id. */
 import { assert } from '../../../collections/assert.js';
 import { CommandKind } from '../../../schema/commands.js';
 import { OutcomeCode } from '../../../schema/errors.js';
@@ -14,7 +14,7 @@ import { advanceFloor } from './acknowledgements.js';
 
 const BARE = new Outcome();
 
-/** An answer that is little more than a code. It is valid until the next call. */
+/** An outcome with only a code, kind, time and revision. It is valid until the next call. */
 function bareAnswer(state: MachineState, code: number, kind: number, revision: number): Outcome {
   BARE.code = code;
   BARE.kind = kind;
@@ -33,7 +33,7 @@ export function storeResult(state: MachineState, command: Command, outcome: Outc
   }
 }
 
-/** Records that the request's answer is its wait's. */
+/** Stores a pending result for a queued request. It becomes final when `wait` ends. */
 export function storePending(state: MachineState, command: Command, wait: number): void {
   const { results, freeResults, waits } = state;
   const answer = bareAnswer(state, OutcomeCode.Ok, command.kind, waits.place[wait] as number);

@@ -1,8 +1,8 @@
 /**
- * The capacity of a semaphore, whose users may each state another one.
- *
- * Invariant (I1): the permits of a lock's holders and delays are within the least capacity that any
- * of them has stated. So none of them ever shares the lock with more permits than it has allowed.
+ * The capacity of a semaphore whose users state different capacities. Invariant (I1): the permits
+ * of a lock's holders and delays are within the least capacity that any of them has stated. For
+ * example, if one holder states 3 and another states 5, at most 3 permits are taken while the first
+ * one holds.
  */
 import { assert } from '../../../collections/assert.js';
 import { ValueCounts } from '../../../collections/value-counts.js';
@@ -12,7 +12,7 @@ import { NONE } from '../tables/table.js';
 /** Below this level, all users of a semaphore must state the same capacity. */
 export const FEATURE_LEVEL_CAPACITIES = 13;
 
-/** The least of the holders and delays, else that of the first waiter. 0 for another mode. */
+/** The least capacity of the holders and delays, else the first waiter's. 0 if no semaphore. */
 export function capacityOf({ locks, waits }: MachineState, lock: number): number {
   const least = locks.capacity[lock] as number;
   const first = least === 0 ? locks.firstWait(lock) : NONE;

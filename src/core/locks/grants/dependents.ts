@@ -28,7 +28,7 @@ interface Blocked extends Step {
 
 type Share = Pick<LeaseOptions, 'mode' | 'permits' | 'capacity'>;
 
-/** What blocked owners have of a lock or will be granted, its least capacity, and one of them. */
+/** The share of a lock that blocked owners hold or will be granted. `by` is one such owner. */
 interface Taken extends Share {
   readonly by: Blocked;
 }
@@ -61,11 +61,11 @@ export class Dependents {
   skipped = 0;
   /** True if a wait for permits fitted beside those of blocked owners. */
   hasSparedPermits = false;
-  /** Whose permits count, once a blocked owner has some: null for the blocked owners' alone. */
+  /** The owners whose permits count as never returned: all if 'endless', only blocked if null. */
   private keepers: Dependents | 'endless' | null = null;
   /** The keepers' permits of the lock that is examined, as far as its queue has been visited. */
   private keptPermits = 0;
-  /** The least capacity with which they were taken. */
+  /** The least capacity that was stated with any of `keptPermits`. */
   private keptCapacity = 0;
   private readonly owners = new Map<number, Blocked>();
   /** Each blocked set, with the owner to blame in its other queues. */
@@ -89,7 +89,7 @@ export class Dependents {
       this.changed.delete(lock);
       const by = this.examine(lock);
       if (by !== null) last = { owner: this.caller, lock, by };
-      // A round of searchPermits must find all blocked owners.
+      // search() stops at the first cycle, but a round of searchPermits needs all blocked owners.
       if ((last !== null && this.keepers === null) || this.visits >= DEADLOCK_VISITS_MAX) break;
     }
     const steps: Step[] = [];
@@ -125,7 +125,7 @@ export class Dependents {
       if (leaseDeadline(state, lease) > now) this.hold(lease, blocked);
     }
     let wait = linkAt(owners.firstWait, blocked.owner);
-    // If the owner has one wait, that is blocked, and is granted nothing.
+    // An owner's only wait is the blocked one, so it will be granted nothing more.
     if (blocked.by !== null && wait === linkAt(owners.lastWait, blocked.owner)) return;
     for (; wait !== NONE && this.mayVisit(); wait = linkAt(waits.nextOfOwner, wait)) {
       this.touch(waits.locksOf(wait));

@@ -85,7 +85,7 @@ function linkWithOptions(
   waits.setOptions(wait, options, lockSlots);
   const owner = waits.ownerOf(wait);
   const earliest = owner === NONE ? wait : linkAt(owners.firstWait, owner);
-  // With a third wait, the locks of the second are flagged already.
+  // Flag the lock of the owner's first wait too. Its later waits flag their own locks.
   if (earliest !== wait) locks.hasBranches[waits.lock[earliest] as number] = 1;
   waits.rowsOf(wait).forEach((row, at) => {
     const lock = waits.lock[row] as number;
@@ -153,7 +153,7 @@ export function leaveQueue(state: MachineState, wait: number, code: number): voi
   removeWait(state, wait);
   for (const lock of locks) {
     onReservedLeft(state, lock);
-    // No lease ends between this and the hand-over, so it could not grant such a lock.
+    // Skip a lock that is exclusively taken: no lease ends before the hand-over, so none would fit.
     if (!isExclusivelyTaken(state, lock)) state.locksToGrant.push(lock);
   }
 }

@@ -15,9 +15,9 @@ export interface Claim extends Claimant {
   readonly name: Uint8Array;
   /** The token of a lease or a delay, or the place of a wait. */
   readonly number: number;
-  /** The revision of the event with which it began on this lock. */
+  /** The revision of the event with which the claim began on this lock. */
   readonly revision: number;
-  /** In cluster time. It is too early after an upgrade or a take-over, and for a minimum hold. */
+  /** The start in cluster time; too early after an upgrade or take-over, or for a minimum hold. */
   readonly since: number;
   readonly options: LeaseOptions | null;
 }
@@ -30,7 +30,7 @@ export class Claims {
     if (lock !== NONE) yield* this.ofLock(lock);
   }
 
-  /** The state must not change before the last one has been taken. */
+  /** Yields the claims under a prefix. The state must not change during the iteration. */
   *under(prefix: Uint8Array): Generator<Claim, void> {
     const { state } = this;
     const { order } = state.locks;

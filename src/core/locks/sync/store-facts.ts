@@ -68,7 +68,7 @@ function editPrincipal(
   }
 }
 
-/** A principal that has the role only in this shard must not get it back with a new role's name. */
+/** Stores a role. A deleted one is taken from all principals, in case its name is used again. */
 function storeRole({ change }: Storing, key: string, value: FactValue): void {
   const [role = ''] = partsOf(key);
   const known = change.access.get('role', role);
@@ -120,7 +120,7 @@ function storeSetting({ state, change }: Storing, key: string, value: FactValue)
   const [name = ''] = partsOf(key);
   if (name === 'tls') change.putCluster({ isTlsRequired: value === 'required' });
   else if (name === 'encryption') {
-    // An `optional` that this shard has already may be only the default, and not a choice.
+    // A received `optional` may be only the default, so it is stored only to undo `required`.
     const wasRequired = change.access.get('switch', Switch.Encryption) === true;
     if (wasRequired || value === 'required') putEncryption(change, value === 'required');
   } else if (name === 'sessionResultsMax') change.putCluster({ sessionResultsMax: Number(value) });
@@ -156,7 +156,7 @@ function storeDisabled({ state, disablers }: Storing, key: string, value: FactVa
   }
   const disabler = disablers.get(key);
   const [actor, reason] = (disabler?.attribution ?? ['', '']).map(keep) as [number, number];
-  // The name counts against its tenant's share in every shard.
+  // Record who disabled the name, so that it counts against that tenant's share in every shard.
   const principal = disabler === undefined ? PRINCIPAL_CLUSTER : authorOf(state.access, disabler);
   const made = { revision: event.revision, since: state.now, principal };
   disabled.add({ name, isPrefix, ...made, actor, reason });

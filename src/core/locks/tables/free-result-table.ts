@@ -20,7 +20,7 @@ export class FreeResultTable extends Table implements ResultSource {
   private packed = new Uint32Array(CAPACITY_INITIAL);
 
   readonly retentions = new DeadlineWheel((slot) => this.ordinalOf(slot));
-  /** For a caller to fill, and to pass to `create`. */
+  /** A reusable record, which a caller fills and passes to `create`. */
   readonly draft: StoredResult;
   private readonly loaded: StoredResult;
   private readonly byKey = new HashIndex(0, INDEX_LOAD_MAX);

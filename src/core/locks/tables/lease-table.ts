@@ -20,14 +20,14 @@ export class LeaseTable extends ClaimTable {
   token = new Float64Array(CAPACITY_INITIAL);
   grantedAt = new Float64Array(CAPACITY_INITIAL);
   ttlMs = new Uint32Array(CAPACITY_INITIAL);
-  // The next four are 0 in a free row and stay 0 for most leases. A page of a column that is never
-  // written takes no memory, so write them only with other values.
+  // The next four columns are 0 in a free row and for most leases. Do not write a 0 over a 0: a
+  // memory page that is never written takes no memory.
   /** Time from the grant to the last renewal of this lease itself, ms. */
   renewedAfter = new Float64Array(CAPACITY_INITIAL);
   /** The deadline before the last TTL change: a renewal never shortens a lease. */
   deadlineFloor = new Float64Array(CAPACITY_INITIAL);
   metadata = new Uint32Array(CAPACITY_INITIAL);
-  /** The highest `metadata_order` under its present id. It is 0 while there is no metadata. */
+  /** The highest `metadata_order` under the lease's present id; 0 while it has no metadata. */
   metadataOrder = new Uint32Array(CAPACITY_INITIAL);
   previousInSession = new Int32Array(CAPACITY_INITIAL);
   nextInSession = new Int32Array(CAPACITY_INITIAL);

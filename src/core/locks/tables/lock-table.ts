@@ -22,18 +22,18 @@ export class LockTable extends Table {
   private queueHead = new Int32Array(CAPACITY_INITIAL);
   private queueTail = new Int32Array(CAPACITY_INITIAL);
   waiters = new Uint32Array(CAPACITY_INITIAL);
-  // These are 0 unless a lease or wait of the lock has options.
+  // The columns below are 0 unless a lease or wait of the lock has options.
   /** Lists (slot-list.ts) of the holders with options, and of the delays. */
   firstShare = new Int32Array(CAPACITY_INITIAL);
   lastShare = new Int32Array(CAPACITY_INITIAL);
   firstDelay = new Int32Array(CAPACITY_INITIAL);
   lastDelay = new Int32Array(CAPACITY_INITIAL);
-  /** The length of the first list. */
+  /** The number of holders with options. */
   shares = new Uint32Array(CAPACITY_INITIAL);
   /** The least capacity of a semaphore's holders and delays, and their permits. */
   capacity = new Uint32Array(CAPACITY_INITIAL);
   permitsTaken = new Uint32Array(CAPACITY_INITIAL);
-  /** These permits by capacity, for each lock whose holders and delays have more than one. */
+  /** `permitsTaken` by stated capacity, for each semaphore whose users state different ones. */
   readonly capacities = new Map<number, ValueCounts>();
   /** Waiters that ask the holders to yield. */
   yieldRequests = new Uint32Array(CAPACITY_INITIAL);

@@ -56,7 +56,7 @@ function isAnySet(words: Int32Array, at: number): boolean {
 }
 
 export class ResultPacker {
-  /** What was packed last is the first `length` of these. */
+  /** The last packed record or key is in the first `length` bytes. */
   readonly bytes = new Uint8Array(STRING_BYTES_MAX);
   length = 0;
   private readonly view = new DataView(this.bytes.buffer);
@@ -199,7 +199,7 @@ export class ResultUnpacker {
   private number(): number {
     const { source } = this;
     let { at } = this;
-    // Beginning at -1 keeps every partial sum exact, also for the greatest value.
+    // Starting at -1 removes the added 1 first, so that the sum stays exact up to 2^53 - 1.
     let value = -1;
     let scale = 1;
     for (; source[at]! >= 128; at += 1, scale *= 128) value += (source[at]! - 128) * scale;

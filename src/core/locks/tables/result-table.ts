@@ -1,7 +1,7 @@
 /**
- * The results of sessions' sequences, found by (session, sequence). A client acknowledges its
- * results in order, so a session's records are indexed only when another than its oldest or newest
- * is sought.
+ * The results of sessions' sequences, found by (session, sequence). Clients usually acknowledge in
+ * order, so a session's records are indexed only once a lookup asks for one that is neither its
+ * oldest nor its newest.
  */
 import type { ByteStore } from '../../../collections/byte-store.js';
 import type { RecordHash } from '../../../collections/digest.js';
@@ -130,7 +130,7 @@ export class ResultTable extends Table implements ResultSource {
   /** The session keeps its results in the index from now on, until it has none. */
   private indexAll(session: number): void {
     this.sessions.isIndexed[session] = 1;
-    // Too short to be a job, but a slice must not do many of these.
+    // Indexing is too short to be a job, but costs steps so that one slice cannot do it often.
     this.jobs.stepsLeft -= (this.sessions.results[session] as number) >> 4;
     let slot = this.sessions.firstResult[session] as number;
     while (slot !== NONE) {

@@ -53,7 +53,7 @@ const FIELDS = 20;
 export const Word = { Id: 0, Secret: 4, Parameters: 8 } as const;
 export const WORDS = 10;
 
-/** Whoever fills the record reuses it, so read it before the next call. */
+/** A table reuses this object for each result that it loads, so read it before the next call. */
 export class StoredResult {
   /** Whole numbers from -1 on. They are in an array so that V8 need not box them. */
   readonly numbers = new Float64Array(FIELDS);
@@ -90,7 +90,7 @@ export class StoredResult {
     return this.words[Word.Parameters] === digest0 && this.words[Word.Parameters + 1] === digest1;
   }
 
-  /** The record must have no blob. Whoever keeps it owns the handle of the new one. */
+  /** Copies `outcome` into a record that has no blob. The caller owns the new blob, if any. */
   setAnswer(outcome: Outcome): void {
     const { numbers, words } = this;
     numbers[Field.Code] = outcome.code;
@@ -115,7 +115,7 @@ export class StoredResult {
     numbers[Field.Blob] = blob.length > 0 ? this.store.store(blob, 0, blob.length) : 0;
   }
 
-  /** Fills `outcome` with the answer; `replay` stays the caller's. */
+  /** Fills `outcome` with the stored answer, but leaves `outcome.replay` unchanged. */
   readAnswer(outcome: Outcome): void {
     const { numbers, words } = this;
     outcome.code = numbers[Field.Code]! | 0;
@@ -185,7 +185,7 @@ export class StoredResult {
   }
 }
 
-/** What the rules of retries need of either table. */
+/** The part of both result tables that request deduplication uses. */
 export interface ResultSource {
   /** The record in a slot. The table reuses it. */
   load(slot: number): StoredResult;

@@ -14,7 +14,7 @@ const TAG_WAIT = 4;
 export class WaitTable extends ClaimTable {
   /** The revision of the queued event: the wait's number, and its order everywhere. */
   place = new Float64Array(CAPACITY_INITIAL);
-  /** The slot of its pending result, in the table of its kind of request id. The other is NONE. */
+  /** The slot of the pending result: `result` for a sequence, else `freeResult`. One is NONE. */
   result = new Int32Array(CAPACITY_INITIAL);
   freeResult = new Int32Array(CAPACITY_INITIAL);
   queuedAt = new Float64Array(CAPACITY_INITIAL);
