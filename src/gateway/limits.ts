@@ -23,7 +23,7 @@ export const HTTP_KEEP_ALIVE_MS = 620_000;
 export const HTTP_CALLS_MAX = 8_192;
 /** Extra capacity above that bound for renewals and releases. */
 export const HTTP_CALLS_RESERVE = 2_048;
-/** The parts of the connections to other shards for watches, and with waits. Full: OVERLOADED. */
+/** Shares of the connections to other shards at which watches and waits get OVERLOADED. */
 export const HOPS_WATCHES_SHARE = 0.5;
 export const HOPS_LASTING_SHARE = 0.75;
 /** Credentials for which a gateway keeps upstreams. Full: idle ones are closed, else OVERLOADED. */
@@ -37,7 +37,7 @@ export const HTTP_CONFIRMING_MAX = 1_024;
 export const HTTP_ATTACHED_MAX = 10_000;
 /** Streams of events that one node serves over HTTP. Full: OVERLOADED. */
 export const HTTP_STREAMS_MAX = 10_000;
-/** The streams of sessions may exceed that bound by this part, so that watches stop no wait. */
+/** Session streams may exceed HTTP_STREAMS_MAX by this share, so watches cannot block waits. */
 export const SESSION_STREAMS_SHARE = 1 / 4;
 /** A session's stream shows this often that its node is in touch with the leader. */
 export const SESSION_PROGRESS_MS = 2_000;

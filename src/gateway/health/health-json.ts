@@ -109,7 +109,7 @@ function quorumWarnings({ members, leader, leaderId, own }: View): Warning[] {
   }
   const ids = voters.map(({ nodeId }) => nodeId);
   const { failuresTolerated } = toleranceOf(answersOf(members), ids, leaderId ?? 0);
-  // With one or two voters that is no news.
+  // A cluster of one or two voters never tolerates a failure, so it gets no warning.
   if (failuresTolerated === 0 && voters.length > needed && leader?.counters['stuck'] !== 1) {
     warnings.push(['no_failure_tolerated', 'One more failure stops the cluster.']);
   }

@@ -96,7 +96,7 @@ export interface HttpGatewayOptions extends NodeRoutesOptions, ShardRouterOption
   /** The dashboard's files by path. */
   readonly assets: ReadonlyMap<string, Asset>;
   readonly logger: Pick<Logger, 'error'>;
-  /** The port's present bound, which follows from the open files. Streams get half of it. */
+  /** The port's current connection limit, derived from the open files. Streams get half. */
   readonly connectionsMax?: () => number;
   /** Called for each request that is refused because the port is full. */
   onFull?(address: string): void;
@@ -346,7 +346,7 @@ export class HttpGateway {
   ): SocketListener | null {
     const path = this.pathOf(call);
     if (!this.isAllowed(call, path)) return null;
-    // A call that waits is retried as a plain request, which an upgrade is not.
+    // An upgrade cannot wait for a credential check: it would be retried as an ordinary request.
     call.mayWait = false;
     // The binary protocol has its own place for a token, in Hello.
     const isInHello = path === WEBSOCKET_PATH && tokenOf(call.head) === null;

@@ -53,7 +53,7 @@ export function mergePages(pages: ReadonlyMap<string, Page>, limit: number): Pag
   return { locks, next_cursor: (all.length > limit ? locks.at(-1)?.name : end) ?? null };
 }
 
-/** A cancel leaves CANCELLED in every shard, so any other result is the one that counts. */
+/** The shard's answer with a real result, if any. A cancel leaves CANCELLED in every shard. */
 function decisive(parts: readonly Part[]): Part | undefined {
   const isKnown = ({ json }: Part): boolean => json !== null && json['state'] !== 'unknown';
   const isCancelled = ({ json }: Part): boolean => json?.['code'] === 'CANCELLED';
@@ -94,7 +94,7 @@ export class GatheredExchange {
     const found = decisive(lookups);
     if (route.id === 'lookup') return this.choose(lookups);
     if (found !== undefined) return this.choose([await this.ask(found.exchange.shard, hop)]);
-    // A request that has not arrived yet may go to any shard, so each must refuse it.
+    // No shard has a result, so cancel in all of them: the request may still arrive at any.
     const isComplete = lookups.every(({ json }) => json !== null);
     return this.choose(isComplete ? await this.askAll(hop) : lookups);
   }
@@ -114,7 +114,7 @@ export class GatheredExchange {
     return { ...(own.reply as HopReply), text };
   }
 
-  /** Without a result, a shard that did not answer may have one. */
+  /** Prefers a real result, then a shard's failure, because that shard may have the result. */
   private choose(parts: readonly Part[]): HopReply | RoutingError {
     const { exchange, reply } = (decisive(parts) ??
       parts.find(({ json }) => json === null) ??

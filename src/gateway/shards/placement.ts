@@ -145,7 +145,7 @@ export function place(
   if (route.verb === 'list' || route.verb === 'watch') {
     return placePrefixes(rights.within(route.verb, Buffer.from(request.prefix)), map);
   }
-  // A retry must find its result from any node.
+  // These routes go to main, so that a retry through any node finds its stored result.
   const isOfMain = route.path.startsWith(REQUESTS_PATH) || route.id === 'session-open';
   return missingName(route, map) ?? (isOfMain ? { shard: 0, isFixed: true } : here);
 }

@@ -31,7 +31,7 @@ const BODY_BYTES_MAX = 4_096;
 
 function findingOf(status: number | undefined, body: Buffer): Finding {
   const { term, role, age_ms } = Object(parseJson(body));
-  // A leader's own age only says when it last committed.
+  // A leader is always current. Its `age_ms` only says when it last committed.
   const ageMs = role === 'leader' ? 0 : age_ms;
   const hasTerm = typeof term === 'number' && typeof ageMs === 'number';
   return {
@@ -111,7 +111,7 @@ export class ProbedNode {
     const { answer: own, unansweredSinceMs: sinceMs } = this;
     if (own.term === 0) return false;
     return shard.some(({ verdict, answer, firstTerm }) => {
-      // A node that was always ahead may belong to another cluster.
+      // Ignore a node whose first term was already higher: it may belong to another cluster.
       if (verdict !== 'ready' || answer.term < own.term || firstTerm > own.term) return false;
       if (answer.term > own.term) return answer.askedAtMs >= sinceMs + PROBE_LATE_MS;
       return answer.leaderHeardAtMs >= sinceMs + PROBE_OVERTAKEN_MS;

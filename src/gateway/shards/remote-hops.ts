@@ -131,7 +131,7 @@ function hurry({ nodes }: Choice): void {
 export class RemoteHops {
   private readonly agent: http.Agent;
   private readonly tlsAgent: http.Agent;
-  /** Probes are outside the bound, or a node would seem silent whenever that is reached. */
+  /** Probes bypass the connection limit, or nodes would seem silent whenever it is reached. */
   private readonly probeAgent = agentWith(() => this.withoutIdentity());
   private readonly readiness = new Readiness(probeWith(this.probeAgent));
   /** Maps a shard to the position of the address to try first. */

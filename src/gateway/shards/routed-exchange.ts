@@ -90,7 +90,7 @@ export class RoutedExchange {
     return new RoutingError(ErrorCode.ShardMoving, message, { retry_after_ms: HOP_PAUSE_MS_MAX });
   }
 
-  /** Only its session's shard knows a sequence, and that stores a redirect as its result. */
+  /** Asks only the session's shard, where WRONG_SHARD becomes the sequence's final result. */
   private async askOwnShard(hop: Hop): Promise<HopReply | RoutingError> {
     const reply = await this.ask(hop);
     if (reply instanceof RoutingError || reply.error?.code !== 'WRONG_SHARD') return reply;
@@ -107,7 +107,7 @@ export class RoutedExchange {
     return new RoutingError(ErrorCode.UnknownOutcome, message);
   }
 
-  /** True for a caller that follows redirects itself. It may have come for this shard's epoch. */
+  /** True if the caller must follow redirects itself, and so may have come here on a detour. */
   private mayBeOnDetour(): boolean {
     const record = shardNumbered(this.parts.map(), this.shard);
     if (record === undefined || record.number === this.parts.map().self) return false;

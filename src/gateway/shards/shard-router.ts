@@ -87,7 +87,7 @@ export class ShardRouter {
    * The number of open requests and streams that went to another shard. Each takes a connection.
    */
   private proxied = 0;
-  /** The connections of their streams and waits, which must leave some for renewals. */
+  /** Connections to other shards that streams and waits hold. Some must remain for renewals. */
   private lasting = 0;
   private readonly proxiedByTenant = new Map<string, number>();
   private readonly itemLanes = new ItemLanes();
@@ -291,7 +291,7 @@ export class ShardRouter {
     const isNamed = this.parts.map().isSharded && isOfOne;
     const named = (json: string): string => (isNamed ? withShardName(json, name) : json);
     if (rest === null) {
-      // The claims of a binding may have any name.
+      // Leave `auth` replies alone: a binding's claim may be named like a field that holds an id.
       let text = route.verb === 'auth' ? reply.text : withShardIds(reply.text, exchange.shard);
       if (isNamed && scopeOf(route) === 'sum') {
         const others = request.shard === null ? this.otherShards(arrival, request) : [];
@@ -327,7 +327,7 @@ export class ShardRouter {
     }
   }
 
-  /** They get half of the deadline, so that the caller still hears which of them are silent. */
+  /** The other shards get half of the deadline, so the caller still learns which are silent. */
   private otherShards({ call, caller }: Arrival, request: RoutedRequest): OtherShard[] {
     const map = this.parts.map();
     const others = liveShards(map).filter(({ number }) => number !== map.self);

@@ -35,8 +35,8 @@ export function forwardHello({ credential, token }: UpstreamCaller): PackValue[]
 }
 
 /**
- * A forwarded hello cannot say which CA gave a common name. So a name from a CA of --tls-client-ca
- * is dropped if a URI has identified the caller, or it would count once that binding is removed.
+ * Drops a certificate's common name if a CA of --tls-client-ca issued it and a URI identified the
+ * caller. The leader cannot see the CA, and would accept the name once the URI's binding is gone.
  */
 export function forwardable(credential: Credential, { kind, name }: Identity): Credential {
   const isUnused =

@@ -101,7 +101,7 @@ export class UpstreamPool {
       this.retire(leader);
     }
     for (const [upstream, retiredAtMs] of this.retired) {
-      // A request is owed an answer from its send on, and a wait from the change of the leader on.
+      // Silence counts from the send of a request, or for a queued wait from the leader change.
       const dueAtMs = Math.min(upstream.askedAtMs, Math.max(upstream.heardAtMs, retiredAtMs));
       const isOver =
         now - retiredAtMs > FORWARD_LINGER_MS || now - dueAtMs > this.silenceMsMax(upstream);

@@ -80,7 +80,7 @@ export abstract class Upstream implements ReplyHandler<Waiting> {
     this.send(operation, REQUEST_DEADLINE_DEFAULT_MS, 0, FORWARD_SLACK_MS, NOBODY);
   }
 
-  /** The next operations without a session are those of this caller (paced-callers.ts). */
+  /** Tells the leader which HTTP caller (paced-callers.ts) sends what follows without a session. */
   nameCaller(number: number): void {
     if (number === this.callerNumber) return;
     this.callerNumber = number;

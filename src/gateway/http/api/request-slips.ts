@@ -1,4 +1,4 @@
-/** Finds the slips (views/rule-slips.ts) that the parameters of a request show by themselves. */
+/** Finds likely mistakes in an access rule (views/rule-slips.ts) from the request alone. */
 import { Commands } from '../../../schema/commands.js';
 import { NOT_AFTER } from '../../../schema/not-after.js';
 import { conditionsInJson } from '../../../views/binding-json.js';
@@ -6,7 +6,7 @@ import { grantSlip, patternSlip, type Slip, valueSlip } from '../../../views/rul
 import type { Values } from './requests.js';
 import type { Route } from './route.js';
 
-/** Without a limit, the request removes the policy or quota. */
+/** True if the request sets a limit. One that sets none removes the policy or quota. */
 function hasLimit({ body }: Route, values: Values): boolean {
   return body.some(
     ({ name, field }) => field?.isNeeded === false && field !== NOT_AFTER && values.has(name),

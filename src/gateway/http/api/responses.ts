@@ -156,7 +156,7 @@ export function leaderOf(lock: unknown, now: number): Json | null {
   return { value: metadata, ...bytes, fencing_token, since, expires_at, expires_in_ms };
 }
 
-/** A stored reply does not name its command, but these differ in their number of fields. */
+/** A stored reply does not name its command, so these are told apart by their field counts. */
 const STORED_COMMANDS = [Commands.Acquire, Commands.ForceRelease, Commands.SessionOpen];
 
 function lookupOf(reply: Reply, asked: Asked): Json {

@@ -42,7 +42,7 @@ export function routeOperation(
   if (command === undefined) throw new Error(`http: no operation for route ${id}`);
   const operation = operationOf(command, given, names);
   putSubject(operation, command, names);
-  // Whoever asks for a maximum hold knows that the lease ends then, unless the request denies it.
+  // Setting `hold_ms_max` implies `accepts_hold_max`, unless the request sets that to false.
   if (command === Commands.Acquire && values.has('hold_ms_max')) {
     putField(operation, command, 'acceptsHoldMax', true);
   }
@@ -51,7 +51,7 @@ export function routeOperation(
     const field = byName.get(name)?.field;
     if (field === undefined) continue;
     const value = values.get(name) as PackValue;
-    // False is the default, so a retry that leaves it out is the same request.
+    // Omit a false flag, so that a retry which leaves it out encodes to the same operation.
     if (value === false && field.level >= FEATURE_LEVEL_UNFINISHED) continue;
     putField(
       operation,

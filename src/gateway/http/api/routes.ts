@@ -38,7 +38,7 @@ const SEQUENCE_PARAMETERS = [
   optionalParameter('acknowledged', 'counts', `with sequence: ${ACKNOWLEDGED_MEANING}`),
 ].map((parameter) => ({ ...parameter, level: FEATURE_LEVEL_HTTP_SEQUENCES }));
 
-/** A flag that lets a rule pass although it looks like a slip. The gateway does not forward it. */
+/** A flag that confirms a rule which looks like a mistake. The gateway does not forward it. */
 function confirmation(name: 'wide' | 'literal', what: string): Parameter[] {
   return [{ ...optionalParameter(name, 'flag', `true: allow ${what}`), level: 13 }];
 }

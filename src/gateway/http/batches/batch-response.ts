@@ -24,8 +24,8 @@ const COMMA = 0x2c;
 const SCRATCH = Buffer.allocUnsafeSlow(MIB / 2);
 
 /**
- * Encodes each result by itself, which takes a third less time than joining them if a name is
- * beyond Latin-1. The whole text would then have two bytes a character, and be copied three times.
+ * Encodes each result separately. If one name is beyond Latin-1, a joined text would have two bytes
+ * a character and be copied three times. This way then takes a third less time.
  */
 function bodyOf(results: readonly string[], statuses: readonly number[]): Buffer {
   const [head, tail] = ['{"results":[', `],"statuses":[${statuses.join()}]}`];
@@ -68,7 +68,7 @@ export class BatchResponse {
     return this.open(this.addFast(), head, body).call;
   }
 
-  /** Returns the position of the next item. It ends with putFast, or gets a call later. */
+  /** Reserves the next item's position. Answer it with `putFast`, or through `callOfFast`. */
   addFast(): number {
     this.queue.count(1);
     this.added += 1;
@@ -100,7 +100,7 @@ export class BatchResponse {
     this.unanswered -= 1;
     if (this.unanswered > 0) return;
     const whole = bodyOf(results, statuses);
-    // An engine's request may be in the old generation, from where it would keep all this alive.
+    // Drop the items now: an engine's request in V8's old generation would keep them alive.
     this.items.length = 0;
     results.length = 0;
     call.guard(() => answerJsonText(call, this.nodeInfo(), 200, whole));
@@ -153,7 +153,7 @@ class ItemPort implements ResponsePort {
   respond(status: number, _headers: Headers, body: string | Uint8Array): void {
     this.uncount();
     const text = String(body);
-    // An item with a body may have gone to another shard, where a proxy may have answered.
+    // An item that went to another shard may have a proxy's answer, which need not be JSON.
     const isJson = this.body === '' || !(parseJson(Buffer.from(text)) instanceof BadParameter);
     if (isJson) this.batch.put(this.at, status, text);
     else this.batch.put(this.at, errorRow(ErrorCode.UnknownOutcome).status, NOT_JSON);

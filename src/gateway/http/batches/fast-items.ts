@@ -195,7 +195,7 @@ class FastItem implements Caller, Asked {
     this.leave((exchange) => exchange.onLost(mayHaveTakenEffect));
   }
 
-  /** No further reply comes, since a wait in a batch is abandoned once it is queued. */
+  /** Passes the reply to an exchange. It is the last one, as a batch abandons a queued wait. */
   private leave(tell: (exchange: Exchange) => void): void {
     const { batch, route, operation, waitMs, session } = this;
     const { response, upstream, deadlineMs } = batch;

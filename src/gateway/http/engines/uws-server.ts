@@ -57,7 +57,7 @@ class UwsResponsePort implements ResponsePort {
   beginStream(headers: Headers, onWritable: () => void): void {
     const { response } = this;
     response.onWritable(() => {
-      // With this handler the library sends its backlog only before another write.
+      // With an onWritable handler, uWebSockets.js sends its backlog only at the next write.
       if (this.write(SSE_COMMENT)) onWritable();
       return true;
     });

@@ -49,7 +49,7 @@ export class Authentication {
   private upstream: LocalUpstream | null = null;
   /** The number of calls that wait for a linearizable read. */
   private confirming = 0;
-  /** … by tenant. All callers without valid credentials count as one. */
+  /** The same calls, counted by tenant. All callers without valid credentials count as one. */
   private readonly confirmingOf = new Map<string, number>();
 
   constructor(

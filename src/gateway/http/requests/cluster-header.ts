@@ -14,7 +14,7 @@
 import type { ShardState } from '../../../core/locks/shards/shard-state.js';
 import { liveShards } from '../../../schema/shards/layout.js';
 
-/** A caller needs only one id that outlasts a restore, and sends the ids with every request. */
+/** Cluster ids that a caller is told. It needs only one to survive a restore, and resends all. */
 const ANNOUNCED_IDS_MAX = 8;
 
 export const OTHER_CLUSTER =

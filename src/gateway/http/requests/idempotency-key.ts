@@ -12,7 +12,7 @@ import type { RequestHead } from './request-head.js';
 export const KEY_WITH_SEQUENCE = 'cannot go with sequence';
 
 const PRINTABLE = /^[\x20-\x7e]*$/;
-/** The replay of one of these hands out a lease or a session. */
+/** A replay of these commands reveals a lease id or a session secret. */
 const GRANTING: readonly unknown[] = [
   Commands.Acquire,
   Commands.SessionOpen,

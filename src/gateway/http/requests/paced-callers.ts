@@ -9,7 +9,7 @@ import type { Origin } from '../../../replica/base/origin.js';
 import { BusyCallers } from '../../../replica/quotas/busy-callers.js';
 import type { RequestHead } from './request-head.js';
 
-/** The leader begins to count later than this, also within a tenant's share. */
+/** Callers are numbered from this share of the bound on, before the leader starts to count. */
 const COUNTED_FROM = 1 / 3;
 const NUMBER_BYTES = 6;
 
@@ -26,9 +26,9 @@ export class PacedCallers {
   constructor(private readonly replica: ResultsReplica) {}
 
   /**
-   * Counts a request that stores a result, and returns its caller's number, or 0 far from the
-   * bound. A program may spread its requests over many connections and nodes, so it is known by its
-   * address and agent. Its busy connections are one caller, and its quiet ones another.
+   * Counts a request that stores a result, and returns its caller's number; 0 while results are far
+   * from their bound. A program may use many connections and nodes, so it is known by address and
+   * User-Agent. Its busy connections count as one caller, and its quiet ones as another.
    */
   numberOf({ peer, userAgent }: RequestHead, routeId: string): number {
     const { filled, retentionMs } = this.replica.storedResults;
@@ -44,7 +44,7 @@ export class PacedCallers {
   }
 }
 
-/** The agent of a hop to another shard. It stands for the caller, whose address that cannot see. */
+/** The User-Agent of a hop. It identifies the caller, whose address the other shard cannot see. */
 export function hopAgentOf({ peer, userAgent }: RequestHead): string {
   return `holdfast-hop/${hashOf([peer.address, userAgent].join())}`;
 }

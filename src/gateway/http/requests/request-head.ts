@@ -143,6 +143,6 @@ const BEARER_PROTOCOL = /(?:^|,) *bearer\.([^ ,]+)/;
 export function tokenOf({ authorization, websocketProtocols }: RequestHead): Uint8Array | null {
   if (authorization === '' && websocketProtocols === '') return null;
   const text = BEARER.exec(authorization)?.[1] ?? BEARER_PROTOCOL.exec(websocketProtocols)?.[1];
-  // One more byte shows that a token is too long.
+  // Keep one byte beyond the limit, so that a token that is too long is still refused.
   return text === undefined ? null : Buffer.from(text.slice(0, CREDENTIAL_BYTES_MAX + 1), 'latin1');
 }

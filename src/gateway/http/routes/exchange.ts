@@ -60,14 +60,14 @@ export interface ForwardedRequest {
 
 /** The members of a grant that an explanation of its lease brings up to date. */
 function leaseNowOf({ code, fields, clusterTimeMs }: Reply): Json {
-  // A lock moves only when nobody holds it (I13).
+  // WRONG_SHARD means that the lease has ended, since only a lock without holders moves (I13).
   if (code !== ErrorCode.Ok) return { held: code === ErrorCode.WrongShard ? false : null };
   const [state, , token, deadline] = listAt(fields, 3);
   if (state !== 'held') return { held: false };
   return {
     held: true,
     fencing_token: token,
-    // The read comes after the entry of the repeat, so this counts from the repeat's send.
+    // The read follows the retry's log entry, so the caller may count this from sending the retry.
     expires_in_ms: Math.max(0, Number(deadline) - clusterTimeMs),
     mode: listedLockJson(fields[0], clusterTimeMs)['mode'],
   };
@@ -238,7 +238,7 @@ export class Exchange implements Caller {
     const { asked, deadlineMs, session } = this.forwarded;
     const finish = (now: Json): void => {
       if (this.call.isOver) this.done(0);
-      // A client with a session renews each replayed grant, and learns of its end in that way.
+      // A client with a session renews each replayed grant, and so finds out if the lease ended.
       else if (now['held'] === true || session !== null) this.succeed({ ...grant, ...now });
       else this.refuseReplay(now['held'] === false);
     };
@@ -251,7 +251,7 @@ export class Exchange implements Caller {
     this.upstream.send(operation, deadlineMs, 0, FORWARD_SLACK_MS, guarded(this.call, caller));
   }
 
-  /** Callers take status 200 for a grant, so only a lease that is known to be held gets it. */
+  /** Refuses a replayed grant whose lease may have ended: callers take 200 to mean it is held. */
   private refuseReplay(hasEnded: boolean): void {
     const [code, what] = hasEnded
       ? [ErrorCode.StaleLease, 'has ended; acquire again with a new request id']

@@ -29,7 +29,7 @@ export interface HistoryAsk {
   readonly limit: number;
 }
 
-/** What a member has answered instead of a part; null if it has not answered. */
+/** A member's error reply to a history query. `reply` is null if it has not answered. */
 class Refusal extends Error {
   constructor(readonly reply: Reply | null) {
     super(reply === null ? 'it does not answer' : messageOf(reply) || 'it has refused the query');

@@ -38,7 +38,7 @@ export class LeaseNameCheck {
    */
   start(local: Upstream, deadlineMs: number, proceed: () => void): void {
     const { call, access, asked } = this;
-    // A caller of the kind `holder` may not read, and its leases are older than what this node has.
+    // Skip the read for a `holder`: it may not read, and its leases predate this node's state.
     const isDecided =
       asked.caller.identity.kind === 'holder' ||
       access.namesOfLease(asked.caller.identity, asked.lease) !== null;

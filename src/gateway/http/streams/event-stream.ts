@@ -108,7 +108,7 @@ export class EventStream {
       this.onLeaderRead(reply);
       return;
     }
-    // The election has moved since its last event, so the watch is about to end with COMPACTED.
+    // The election's lock has moved to another shard, so the watch will end with COMPACTED.
     if (reply.correlation !== WATCH && reply.code === ErrorCode.WrongShard) return;
     if (reply.code !== ErrorCode.Watching) {
       this.sink.send('error', 0, errorBody(reply.code, reply.message, detailOf(reply)));

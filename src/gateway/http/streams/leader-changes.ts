@@ -14,7 +14,7 @@ function tokenOf(holder: Json | null): number {
   return Number(holder?.['fencing_token'] ?? 0);
 }
 
-/** The events of a set's other names may lie between an end and the grant to the next waiter. */
+/** True if `next` grants the lock that `ended` freed. A set's other events may lie in between. */
 function isHandOver(ended: Json, next: Json | undefined): boolean {
   if (next?.['type'] !== 'granted') return false;
   if (next['revision'] === Number(ended['revision']) + 1) return true;
@@ -50,7 +50,7 @@ export class LeaderChanges {
         changes.push({ leader: null, cause, ...time });
       }
     }
-    // Later events will report a leader that is newer than these, or that there is none.
+    // Report `present` only if these events granted it. Later events report any newer leader.
     const token = tokenOf(present);
     const isNews = isUnclear && token > this.token && token > 0 && token <= point.revision;
     return isNews ? [...changes, this.start(present, point)] : changes;
