@@ -9,11 +9,11 @@ import { ErrorCode, HoldfastError } from '../client/errors.js';
 import type { Fence } from './fence.js';
 import { LockRecords } from './lock-records.js';
 
-/** Stands for the writer while the last accepted token was a reader's. */
+/** Stored in place of the writer's token while the last accepted token was a reader's. */
 const ANY_WRITER = -1;
 
 export class AcceptedTokens {
-  /** The highest token that the store has confirmed, and the writer that relies on it. */
+  /** For each lock, the highest confirmed token and the token of the writer that relies on it. */
   readonly #records = new LockRecords();
 
   /** The least value that the higher of the store's two marks must have for this fence, or 0. */
@@ -30,7 +30,7 @@ export class AcceptedTokens {
   /** Call it once the store has committed the mark of this fence. */
   remember({ lock, token, kind }: Required<Fence>): void {
     const [floor, writer] = this.#records.get(lock);
-    // An older holder that passes after a loss must not hide it from the newer one.
+    // Never lower the record: if token 5 passes after mark 7 was lost, 7 must still see the loss.
     if (token < floor || token < writer) return;
     this.#records.set(lock, token, kind === 'shared' ? ANY_WRITER : token);
   }

@@ -1,4 +1,4 @@
-/** What the guard says of a lifecycle rule that would delete a head or its data. */
+/** The guard's messages about a lifecycle rule that would delete a head or its data. */
 import { ErrorCode, HoldfastError } from '../../client/errors.js';
 import type { ErrorOutcome } from '../../schema/errors.js';
 

@@ -29,7 +29,7 @@ export interface UpdateContext {
 
 /** An update that has taken effect, or that a reader did not need. */
 export interface Updated {
-  /** The head before it. */
+  /** The head that the update has replaced. */
   readonly former: Head | null;
   /** The lifecycle rule that will delete the new head. */
   readonly expiryRule?: string | undefined;
@@ -37,12 +37,12 @@ export interface Updated {
 
 export class HeadUpdate {
   readonly #data: string | null;
-  /** Null for a read. */
+  /** The tag that identifies this write in later heads; null for a read. */
   readonly #tag: string | null;
   #outcome: ErrorOutcome = 'none';
   #cause: unknown;
   #timeouts = 0;
-  /** The condition of the last PUT. */
+  /** The ETag on which the last PUT was conditional. */
   #awaitedEtag: string | null = null;
 
   constructor(
@@ -77,7 +77,7 @@ export class HeadUpdate {
       if (again === null) break;
       const isApplied = isHeadOf(again.head, this.next) || this.#wasRepeated(former, again.head);
       if (isApplied) return { former, expiryRule: again.expiryRule };
-      // Even a refusal may be the answer to a gateway's repeat, so the head was read first.
+      // Give up only after that read: a gateway may have applied the PUT and failed on its retry.
       if (isPermanent(this.#cause) || this.#timeouts >= TIMEOUTS_MAX) break;
       isOvertaken = this.#outcome === 'unknown' && again.etag !== etag;
       found = again;
@@ -102,7 +102,7 @@ export class HeadUpdate {
     try {
       return this.context.judge(found, this.#outcome);
     } catch (error) {
-      // A PUT without an answer may still arrive while the head is the one that it expects.
+      // Keep the data while an unanswered PUT can still apply, which needs an unchanged ETag.
       if (this.#outcome === 'none' || found.etag !== this.#awaitedEtag) {
         await this.context.keys.clean(this.#data);
       }
@@ -110,7 +110,7 @@ export class HeadUpdate {
     }
   }
 
-  /** Null if the condition or the request failed. */
+  /** Sends the new head. Returns null if the condition or the request failed. */
   async #put({ head: former, etag }: Found, marks: Required<Marks>): Promise<Updated | null> {
     const { data, contentType } = former ?? { data: null, contentType: '' };
     const writes = this.#tag === null ? writesOf(former) : writesAfter(former, this.#tag);

@@ -24,7 +24,7 @@ export interface Head {
   readonly writes?: readonly string[];
 }
 
-/** The tag of a write, from its data key, or of a removal, from its nonce. Both end at random. */
+/** A tag is the random end of a write's data key, or of a removal's nonce. */
 export function tagOf(text: string): string {
   return text.slice(-TAG_LENGTH);
 }
@@ -34,7 +34,7 @@ export function writesOf(head: Head | null): readonly string[] {
   return head === null ? ['none'] : (head.writes ?? [tagOf(head.data ?? head.nonce)]);
 }
 
-/** The same after one more write. */
+/** The tags of `writesOf(head)`, with a new write's `tag` in front. */
 export function writesAfter(head: Head | null, tag: string): readonly string[] {
   return [tag, ...writesOf(head)].slice(0, WRITES_KEPT);
 }

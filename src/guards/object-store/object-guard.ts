@@ -197,7 +197,7 @@ export class ObjectGuard implements Guard {
     this.tally.onAccepted(fence, former?.token ?? 0);
     const isWrite = next.data !== undefined;
     if (isWrite) await keys.clean(former?.data ?? null);
-    // A rule that spares the data, as by its size, shows only once there is a head.
+    // A lifecycle rule may match the head but not the data, as by size, and so shows only now.
     refuseExpiry(keys.key, expiryRule, isWrite ? 'applied' : 'none');
   }
 
@@ -210,7 +210,7 @@ export class ObjectGuard implements Guard {
       if (fence !== null) this.#checkHead(fence, fence.token, found, 'none');
       if (found.head === null || found.head.data === null) return null;
       const { data, contentType, token } = found.head;
-      // A writer deletes data only after it has replaced the head, so this is no race.
+      // Writers replace the head before they delete data, so data missing twice is really lost.
       if (data === missing) throw lostData(key, data);
       const stored = await store.get(data);
       if (fence !== null) refuseExpiry(key, stored?.expiryRule);

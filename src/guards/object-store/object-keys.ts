@@ -100,7 +100,7 @@ export class ObjectKeys {
     }
   }
 
-  /** Each attempt takes a new key, since a failed one may still arrive. */
+  /** Stores data under a new key for each attempt, since a failed PUT may still arrive. */
   #create(
     token: number,
     body: Uint8Array,

@@ -55,7 +55,7 @@ export function openPostgres(address: string, deadline: Deadline): OpenGuard {
     locate: () => `table holdfast.marks in database ${database} at ${host}:${port}`,
     migrate: async (roles) => {
       await guard.migrate({ grantTo: roles });
-      // A program may start on an earlier schema, but this command is run to update it.
+      // A program tolerates an outdated schema, but `guard migrate` must fail if it cannot update.
       if ((await schemaState(client)) === 'current') return;
       const message =
         `the schema holdfast needs an update, which role ${client.user} may not make; ` +

@@ -111,7 +111,7 @@ export class AdmittedTransaction {
   private async wasEndedByWork(error: unknown): Promise<boolean> {
     if (error instanceof EndedByWork) return true;
     if (stateOf(error) === NOT_A_NUMBER_STATE && String(error).includes(ENDED)) return true;
-    // An aborted transaction does not tell its id, but now the fate of ours is known.
+    // An aborted transaction hides its id, so ask the server whether the guard's was committed.
     return (await this.wasCommitted()) === true;
   }
 

@@ -46,7 +46,7 @@ export interface Admission {
   readonly isAccepted: boolean;
   /** The mark that refused the token, or else the former exclusive mark. */
   readonly seen: number;
-  /** Of the transaction. */
+  /** The id of the transaction, from txid_current(). */
   readonly id: string;
   readonly hasSharedMarks: boolean;
 }
@@ -74,7 +74,7 @@ export async function beginWithLimits(
     await loan.query(begin);
     return setLimits(loan, timeouts);
   }
-  // Several statements take no parameters. The values are whole numbers.
+  // A query with several statements cannot have parameters. Inlining whole numbers is safe.
   const [stallMs, waitMs] = timeouts.values;
   const bound = BOUND_AND_INSPECT.replace('$1', `'${stallMs}'`).replace('$2', `'${waitMs}'`);
   const results: unknown = await loan.query(`${begin}; ${bound}`);

@@ -23,7 +23,7 @@ export interface PostgresClient {
   off(event: 'error', onError: (error: Error) => void): unknown;
 }
 
-/** What runs the guard's own statements. */
+/** The part of a connection that the guard's own statements need. */
 export type Queries = Pick<PostgresClient, 'query'>;
 
 /** A connection pool, such as a `pg.Pool`. */

@@ -24,7 +24,7 @@ export async function checkInOwnTransaction(
   check: Check,
 ): Promise<Admission> {
   if (typeof client?.query !== 'function') throw wrongArgument('client', client, PG_CLIENT);
-  // After `pool.query('BEGIN')`, a pool would pass the check of the transaction by chance.
+  // Refuse a pool: after `pool.query('BEGIN')`, it could pass the transaction check by chance.
   if ('idleCount' in client) {
     throw badRequest('client', 'admit needs a transaction: send BEGIN on one client of the pool');
   }

@@ -271,7 +271,7 @@ function explainReadOnly(error: unknown, { lock, token }: Fence): unknown {
 
 function beginOf(options: PostgresTransactionOptions): string {
   checkObject('options', options);
-  // This is the name in Prisma, Knex and Drizzle.
+  // Prisma, Knex and Drizzle call the option `isolationLevel`. Ignoring it would be unsafe.
   if ('isolationLevel' in options) {
     throw badRequest('options', 'isolationLevel is not an option of the guard; write isolation');
   }

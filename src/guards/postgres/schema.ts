@@ -93,9 +93,9 @@ export async function schemaState(client: Queries): Promise<SchemaState> {
 }
 
 /**
- * Creates or updates the schema in the open transaction, and resolves with its state afterwards.
- * A role that does not own it leaves it, so that a program can be deployed before the owner has
- * migrated.
+ * Creates or updates the schema in the open transaction, and resolves with its state afterwards. If
+ * the role does not own an existing schema and may not change it, the schema stays as it is, so
+ * that a program can be deployed before the owner has migrated.
  */
 export async function updateSchema(client: Queries): Promise<SchemaState> {
   const state = await schemaState(client);

@@ -27,7 +27,7 @@ const TRIGGERS = `WITH guarded AS (
 const INCOMPLETE = `guarded JOIN pg_inherits ON tgrelid = inhparent
   WHERE (inhrelid, tgfoid) NOT IN (SELECT tgrelid, tgfoid FROM guarded)`;
 
-/** The tables that have a weakness, as what follows FROM, and the rest of its sentence. */
+/** Each check is a FROM clause that finds weak tables, and the text that describes them. */
 const CHECKS: readonly (readonly [tables: string, weakness: string])[] = [
   [
     `${INCOMPLETE} AND proname <> 'require_row'`,
@@ -39,7 +39,7 @@ const CHECKS: readonly (readonly [tables: string, weakness: string])[] = [
     'is incomplete: the rows of a child table need no token; create the trigger there too',
   ],
   [
-    // holdfast.protect leaves a comment, so there the exclusive trigger was removed on request.
+    // A comment shows that holdfast.protect ran, and left out the exclusive trigger on request.
     `guarded WHERE proname = 'require_guard' GROUP BY tgrelid
       HAVING tgrelid NOT IN (SELECT tgrelid FROM guarded WHERE proname = 'require_exclusive')
       AND count(obj_description(oid, 'pg_trigger')) = 0`,
@@ -62,7 +62,7 @@ const CHECKS: readonly (readonly [tables: string, weakness: string])[] = [
     'names no column of the table, so every write fails; create it again with the present name',
   ],
   [
-    // For the same types, marks.sql does not pin the format by itself.
+    // marks.sql uses the same list of types to decide that it must not pin the key format.
     `keyed WHERE proconfig IS NULL AND typoutput::text
       ~ '^(date|timestamp|interval|float|cash|bytea|array|(multi)?range|record)'`,
     "has a key whose text depends on the session's settings, so one row can have two locks; " +

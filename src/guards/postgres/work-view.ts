@@ -40,7 +40,7 @@ export class WorkView<C extends PostgresClient> {
     if (this.#pending > 0) {
       const idle = new Promise<void>((resolve) => (this.#onIdle = resolve));
       await this.loan.answerOf(idle, 'a query or cursor that the work has left open did not end');
-      // Code that waited for those queries now sends its next one. Half its work must not commit.
+      // Let code that awaited those queries send its next one, whose refusal prevents the commit.
       await nextTurn();
     }
     if (this.#lateError !== undefined) throw this.#lateError;
@@ -64,7 +64,7 @@ export class WorkView<C extends PostgresClient> {
     return view;
   }
 
-  /** Another method of a wrapper may send queries too. */
+  /** Checks calls of methods other than `query`, since a wrapper's methods may send queries too. */
   #checkMayCall(name: PropertyKey): void {
     if (GUARDS_METHODS.includes(name)) {
       const advice = 'the guard does that after the transaction';
@@ -101,7 +101,7 @@ export class WorkView<C extends PostgresClient> {
     }
   }
 
-  /** `pg` tells such an object of its end through one of two methods. */
+  /** Sends an object such as a cursor. `pg` ends it by `handleError` or `handleReadyForQuery`. */
   #submit(query: Record<string, unknown>, args: unknown[], finish: Finish): unknown {
     const { handleError, handleReadyForQuery } = query;
     if (typeof handleError !== 'function' || typeof handleReadyForQuery !== 'function') {

@@ -12,7 +12,7 @@ export const KIND_HEADER = 'holdfast-kind';
 const FENCE_HEADERS = [LOCK_HEADER, TOKEN_HEADER, KIND_HEADER];
 const NOT_ENCODED = `${LOCK_HEADER} is not percent-encoded UTF-8`;
 
-/** True for a part of a fence too, because its sender expects to be protected. */
+/** True if any fence header is present. A partial fence must be refused, and not ignored. */
 export function presentsFence({ headers }: IncomingMessage): boolean {
   return FENCE_HEADERS.some((name) => headers[name] !== undefined);
 }

@@ -1,6 +1,6 @@
 /**
- * The statuses after which a write has either taken effect or never will. The list is of what is
- * final, because gateways invent statuses for "I do not know", such as 460, 499 and 520 to 530.
+ * The statuses after which a write has either taken effect or never will. Any status that is not
+ * listed counts as unknown, because gateways invent their own, such as 460, 499 and 520 to 530.
  */
 import { wrongArgument } from '../arguments.js';
 

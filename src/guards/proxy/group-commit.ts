@@ -30,7 +30,7 @@ export class GroupCommit {
           const result = work();
           return () => resolve(result);
         } catch (error) {
-          // A refusal has stored its count, and undoes nothing.
+          // A stale token fails only its own change. The group commits, with the refusal count.
           if (error instanceof StaleTokenError) return () => fail(error);
           throw error;
         }

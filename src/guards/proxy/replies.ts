@@ -59,7 +59,7 @@ function adviceFor(status: number | undefined): string {
   );
 }
 
-/** For the write that causes a quarantine. `status` is the upstream's, if it has answered. */
+/** The reply to a write that causes a quarantine. `status` is the upstream's, if it answered. */
 export function unknownOutcome(lock: string, why: string, status?: number): ProxyErrorReply {
   return {
     status: 504,

@@ -187,10 +187,10 @@ export class WriteProxy {
   }
 
   async #read(request: IncomingMessage, response: ServerResponse, body: Uint8Array): Promise<void> {
-    // A reader that omits its mode must not shut out the other readers. The shared mark stops older
-    // writers just as well, and an exclusive holder's own write reaches it.
+    // Reads default to shared, so that one without a mode does not shut out other readers. A shared
+    // mark still stops older writers, and an exclusive holder's own token passes it.
     const fence = fenceOfHeaders(request, 'shared');
-    // Only the check takes a turn: it follows the write in flight, and holds up no other request.
+    // Only the check is queued behind the lock's write in flight. The read itself blocks nobody.
     const turn = this.#queue.run(fence.lock, async () => {
       await this.#admit(fence, response, () => this.flights.admitRead(fence));
     });

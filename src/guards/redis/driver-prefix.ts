@@ -4,7 +4,7 @@ import { describe } from '../arguments.js';
 import type { RedisCall } from './redis-call.js';
 
 export class DriverPrefix {
-  /** The prefix, once `find` has found it. */
+  /** The driver's key prefix, once `find` has found it. */
   known: string | undefined;
   #found: Promise<string> | undefined;
 

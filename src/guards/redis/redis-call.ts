@@ -19,7 +19,7 @@ export interface RedisWrite {
   readonly commands: readonly (readonly string[])[];
 }
 
-/** The same call, which rejects if it has no reply in time. Drivers wait without a limit. */
+/** Wraps `call` so that it rejects after `timeoutMs`. Drivers wait for a reply without a limit. */
 export function withTimeout(call: RedisCall, timeoutMs: number): RedisCall {
   const silence = (): Error => new Error(`no reply in ${timeoutMs} ms`);
   return (args) => within(timeoutMs, call(args), silence);

@@ -54,7 +54,7 @@ type Synchronous<T> = T extends PromiseLike<unknown> ? never : T;
 /** Functions whose body runs on after the call has returned, and so outside the transaction. */
 const DEFERRING = ['AsyncFunction', 'AsyncGeneratorFunction', 'GeneratorFunction'];
 const RESOURCE = 'sqlite';
-/** It ends with the guard's transaction, so after `COMMIT; BEGIN` in the work it is missing. */
+/** This savepoint is missing if the work has ended the transaction, as by `COMMIT; BEGIN`. */
 const SAVEPOINT = 'holdfast_admitted';
 const CHANGE_COUNTS = ['SELECT total_changes()', 'PRAGMA schema_version'];
 
@@ -163,7 +163,7 @@ export class SqliteGuard<D extends SqliteDatabase = SqliteDatabase> implements G
     return result;
   }
 
-  /** Releases the savepoint. Any other failure of that recurs at the COMMIT. */
+  /** True if the savepoint is gone. Any other error of RELEASE recurs at the COMMIT. */
   #hasEnded(): boolean {
     try {
       this.#database.exec(`RELEASE ${SAVEPOINT}`);
@@ -174,8 +174,8 @@ export class SqliteGuard<D extends SqliteDatabase = SqliteDatabase> implements G
   }
 
   /**
-   * Counts that every write raises. `PRAGMA query_only` would refuse the statement itself, but it
-   * invalidates all prepared statements, which halves a reader's rate.
+   * Reads the counters that every write raises, to detect a reader's write. `PRAGMA query_only`
+   * would refuse it, but invalidates all prepared statements, which halves a reader's rate.
    */
   #countChanges(): string {
     return CHANGE_COUNTS.map((text) => columnsOf(this.#statement(text).get())).join();

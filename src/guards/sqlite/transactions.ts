@@ -62,7 +62,7 @@ export class Transactions {
       assert(!group.isRolledBack, 'a step throws after a rollback');
       this.database.exec('COMMIT');
     } catch (error) {
-      // After a failed BEGIN, a transaction that is open belongs to the program.
+      // If BEGIN itself failed, any open transaction is the program's, so do not roll it back.
       if (this.#group !== undefined) this.rollBack(error);
       return null;
     } finally {

@@ -1,9 +1,8 @@
 /**
- * The database as the work of a guarded transaction gets it.
- *
- * Invariant: the view, and each statement or iterator that came from it, runs only while a guarded
- * work of its connection is on the call stack. Work is synchronous, so a callback that it has left
- * behind never finds that to be so, whereas a statement that it has cached serves the next work.
+ * The view of the database that the `work` callback of a guarded transaction gets. Invariant: the
+ * view, and each statement or iterator that came from it, runs only while a `work` callback of its
+ * connection is on the call stack. For example, a timer that `work` has set is refused when it uses
+ * the view, but a statement that `work` has cached runs in the next transaction.
  */
 import { badRequest } from '../../client/errors.js';
 
@@ -17,7 +16,7 @@ const VIEWS = new WeakMap<object, WorkView<object>>();
 export class WorkView<D extends object> {
   readonly #view: D;
   #isInWork = false;
-  /** Those of the present work. An open one would fail the COMMIT, and keep the file locked. */
+  /** The iterators of the running work. An open one would fail COMMIT and keep the file locked. */
   readonly #iterators: Iterator<unknown>[] = [];
 
   private constructor(database: D) {
@@ -43,7 +42,7 @@ export class WorkView<D extends object> {
   }
 
   #wrap<O extends object>(real: O): O {
-    // The target is blank, because a proxy may not replace the methods of a frozen one.
+    // The proxy's target is an empty object, because a proxy may not wrap a frozen one's methods.
     const view: O = new Proxy(Object.create(Object.getPrototypeOf(real)), {
       has: (_blank, key) => key in real,
       set: (_blank, key, value) => Reflect.set(real, key, value),
