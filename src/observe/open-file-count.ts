@@ -9,7 +9,7 @@ export class OpenFileCount {
   private count: number | null = null;
   private counting: Promise<void> | null = null;
 
-  /** Null on a system that does not list them. */
+  /** The number of open files; null on a system without /dev/fd. */
   async read(): Promise<number | null> {
     this.counting ??= this.recount();
     await Promise.race([this.counting, delay(COUNT_MS_MAX, undefined, { ref: false })]);
@@ -18,7 +18,7 @@ export class OpenFileCount {
 
   private async recount(): Promise<void> {
     const names = await readdir('/dev/fd').catch(() => null);
-    // The listing has the descriptor of the directory itself.
+    // Subtract the descriptor that the listing itself had open.
     this.count = names && names.length - 1;
     this.counting = null;
   }
