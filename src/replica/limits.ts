@@ -26,21 +26,21 @@ export const APPLY_SLICE_STEPS = 64;
 export const APPLY_EVENTS_MAX = 32;
 /** Committed entries that a follower may leave unapplied until its acknowledgement is sent. */
 export const APPLY_PUT_OFF_ENTRIES_MAX = 2;
-/** … and for how long. */
+/** How long a follower may leave those entries unapplied. */
 export const APPLY_PUT_OFF_US_MAX = 10_000;
 /** The longest that an open batch waits for more operations under load. */
 export const BATCH_GAP_US_MAX = 5_000;
-/** … and while a large batch is in flight, which keeps the nodes busy meanwhile. */
+/** The longest wait while a large batch is in flight, which keeps the nodes busy meanwhile. */
 export const BATCH_BUSY_GAP_US_MAX = 15_000;
 
 /** A node sends heartbeats between sockets once its ticks are this far beyond their interval. */
 export const BUSY_SLACK_TICKS = 2;
-/** It stops when it has had no tick for this long, so that a stuck leader is replaced. */
+/** Those heartbeats stop after this long without a tick, so that a stuck leader is replaced. */
 export const BUSY_BEATS_MS_MAX = 3_000;
 
 /** Connections of the client port, if the limit on open files allows. Full: LIMIT `connections`. */
 export const CONNECTIONS_MAX = 10_000;
-/** Those of them that a follower relays to the leader. Full: OVERLOADED. */
+/** Client connections that a follower relays to the leader. Full: OVERLOADED. */
 export const RELAYS_MAX = 2_048;
 /** Relays that are connecting to the leader's peer port at once. Full: the next one waits. */
 export const RELAY_DIALS_MAX = 24;
@@ -48,13 +48,13 @@ export const RELAY_DIALS_MAX = 24;
 export const REPLACED_SILENCE_MS = 450;
 /** When an operation has waited this long for its commit, the leader admits less new work. */
 export const SHED_WAIT_MS = 1_000;
-/** How often it adjusts the number of undecided operations that it allows. */
+/** How often the leader adjusts the number of undecided operations that it allows. */
 export const SHED_REVIEW_MS = 250;
-/** The least such number, so that a request from each connection is deferred and not refused. */
+/** That number is at least this, so that one request per connection is deferred, not refused. */
 export const SHED_PENDING_LEAST = CONNECTIONS_MAX;
 /** Steps of a compaction's lag. Each halves the rate of new work. */
 export const COMPACTION_LAG_MAX = 6;
-/** The rate of new work at the last step. */
+/** The rate of new work when the compaction's lag is at COMPACTION_LAG_MAX. */
 export const THROTTLE_BYTES_PER_S_LEAST = 256 * 1_024;
 /** New work may be this far ahead of that rate. More: OVERLOADED. */
 export const THROTTLE_DEBT_MS_MAX = 1_000;
@@ -84,13 +84,13 @@ export const BULK_RATE_LEAST = 1_000;
 /** A tenant's unapplied operations may cost its rate ÷ the share, but at least the second value. */
 export const UNAPPLIED_RATE_SHARE = 20;
 export const UNAPPLIED_COST_LEAST = 64;
-/** Those of a tenant without a rate may cost this much. Full: LIMIT `operations`. */
+/** The unapplied operations of a tenant without a rate may cost this. Full: LIMIT `operations`. */
 export const UNAPPLIED_COST_UNRATED = 8_192;
 /** A session with fewer stored results may use the reserve above `sessionResultsMax`. */
 export const LIGHT_SESSION_RESULTS_MAX = 16;
 /** Near the bound on stored results, a caller with this many recent requests is never slowed. */
 export const QUIET_REQUESTS = 8;
-/** The requests of this many callers are counted for that. Further callers are not slowed. */
+/** Callers whose recent requests are counted for that pacing. Further callers are not slowed. */
 export const BUSY_CALLERS_MAX = 65_536;
 /** Bytes of records after which a page of principals, roles or quotas ends. */
 export const ACCESS_PAGE_BYTES = 32 * 1_024;
@@ -105,7 +105,7 @@ export const LIST_VISIT_BYTES = 64;
 /** Work that a search does in one turn, and the cost of a unit against the turn's byte budget. */
 export const SEARCH_WORK_MAX = 32_768;
 export const SEARCH_WORK_BYTES = 8;
-/** … and for a caller with a rate, whose searches should not lengthen the turns of others. */
+/** The work per turn for a caller with a rate, whose searches should not delay other callers. */
 export const SEARCH_WORK_RATED_MAX = 4_096;
 /** Bytes of read replies that one turn encodes, and the minimum cost of a reply. */
 export const READ_BYTES_PER_TURN = 512 * 1_024;
@@ -160,7 +160,7 @@ export const DIGEST_TURNS_MAX = 128;
 export const DIGEST_US_MAX = 15_000;
 /** Changed records are hashed during this last part of the log before a snapshot is due. */
 export const HASH_AHEAD_SHARE = 1 / 64;
-/** There, an entry pays for this many records of each table, and one more for so many bytes. */
+/** In that part, each entry hashes this many records per table, and one more per so many bytes. */
 export const HASH_AHEAD_ENTRY_RECORDS = 128;
 export const HASH_AHEAD_RECORD_BYTES = 16;
 /** The most records of each table that one turn hashes ahead. */
@@ -172,7 +172,7 @@ export const PREPARE_COPY_SHARE = 1 / 16;
 export const PROMOTE_BEHIND_ENTRIES_MAX = 1_000;
 /** How long a change of the membership waits for the remaining voters to store an entry. */
 export const CHANGE_CONFIRM_MS = 15_000;
-/** How long it waits for one of them to catch up, or to link with the others. */
+/** How long a membership change waits for a voter to catch up, or to link with the others. */
 export const CHANGE_SETTLE_MS = 3_000;
 /** Thrifty replication is on while batches are at most this far apart. */
 export const THRIFTY_GAP_US_MAX = 20_000;
@@ -251,12 +251,12 @@ export const SYNC_RETAINED_FACTOR = 4;
 
 /** A follower whose state is older than this adds nothing to the failures that are tolerated. */
 export const STALLED_AGE_MS = 5_000;
-/** Nor does a node that has waited this long for a write to its disk. */
+/** A node that has waited this long for a disk write adds nothing to the tolerated failures. */
 export const DISK_SLOW_MS = 2_000;
 /** Once such writes add up to this, a follower is not ready, provided that the others are quick. */
 export const DISK_LASTING_MS = 5_000;
 /** A disk counts as sound again after this long without such a write. */
 export const DISK_RECOVERED_MS = 10_000;
 
-/** If the clocks of its voters disagree, a new leader waits so long for those of the others. */
+/** If the known clocks of the voters disagree, a new leader waits this long for the other ones. */
 export const VOTER_CLOCKS_WAIT_MS = 200;

@@ -157,7 +157,7 @@ export interface LogHead {
   readonly index: number;
   /** The last entries up to `index`. All earlier ones are sealed. */
   readonly unsealed: readonly Uint8Array[];
-  /** The time of day minus the cluster time there. */
+  /** The time of day minus the cluster time, at `index`. */
   readonly offsetMs: number;
   /** False if later entries may be committed. */
   readonly isCurrent: boolean;
@@ -174,9 +174,9 @@ export interface SpanRequest {
 
 export interface SpanPage {
   readonly part: HistoryPart;
-  /** The numbers of the shards that there were in the time that the part covers. */
+  /** The numbers of the shards that existed in the time that the part covers. */
   readonly shards: readonly number[];
-  /** The entries and events that were replayed for it. */
+  /** The number of entries and events that were replayed for this page. */
   readonly work: number;
   /** True if the query is refused, because its locks have too many spans at a time. */
   readonly hasTooMany?: boolean;
@@ -231,7 +231,7 @@ export interface SecurityPort {
   readonly isCertificateExpired?: boolean;
   /** True if this node admits nobody while authentication is off. */
   readonly isAuthRequired?: boolean;
-  /** True while a node that joins may yet stop for its settings, so no majority may need it. */
+  /** True while a joining node may still stop over its settings, so no quorum may rely on it. */
   readonly mayRefuseCluster?: boolean;
   /** True if the cluster admits nobody until `init --auth` has added its token. */
   readonly startsClosed?: boolean;
@@ -293,16 +293,16 @@ export interface Transport {
    * that it would exceed. Absent if the transport is bounded in another way.
    */
   takePlace?(kind: CallerKind): number | null;
-  /** Closes `old` at once and takes its place. False if that has none on this port. */
+  /** Closes `old` at once and takes its place. False if `old` has no place on this port. */
   inheritPlace?(old: Transport): boolean;
   /** Dials the leader for this connection. Absent if the transport cannot be relayed. */
   relay?(leaderId: number, events: RelayEvents): RelayLink;
 }
 
-/** Streams get only a share of a port's places. The last three kinds have reserves. */
+/** Streams may fill only a share of a port. Successors, members and operators have reserves. */
 export type CallerKind = 'stream' | 'client' | 'successor' | 'member' | 'operator';
 
-/** Neither is called inside a call of the replica, or after `RelayLink.end`. */
+/** Neither method is called inside a call of the replica, or after `RelayLink.end`. */
 export interface RelayEvents {
   onAccepted(): void;
   /** The leader has not accepted the relay, or either side has closed it. */
@@ -318,7 +318,7 @@ export interface RelayLink {
 
 /** Remembers across restarts that this node lacks entries which it has acknowledged. */
 export interface LossPort {
-  /** As of the start. */
+  /** The loss that was on disk when the node started. */
   readonly stored: Loss | undefined;
   /** The record is durable when this returns, unless the disk refuses it. */
   store(loss: Loss): void;

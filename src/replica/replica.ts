@@ -134,11 +134,11 @@ export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
     return newestMembers(this.state);
   }
 
-  /** This node's copy of the shard map. */
   get predecessor(): Predecessor {
     return this.state.predecessor;
   }
 
+  /** This node's copy of the shard map. */
   get shards(): ShardState {
     return this.state.machine.shards;
   }
@@ -183,7 +183,7 @@ export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
     return readHotSpots(this.state.events);
   }
 
-  /** The tenant that holds most comes first. */
+  /** The usage of each tenant, the largest first. */
   tenantUsage(): TenantUsage[] {
     return tenantsOf(usageOfAll(this.state.machine));
   }

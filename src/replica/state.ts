@@ -143,7 +143,7 @@ export class ReplicaState {
 
   /** The term that this node leads, as the last turn saw it; 0 when it leads none. */
   ledTerm = 0;
-  /** ClockPort µs at which it began to lead that term. */
+  /** ClockPort µs at which this node became the leader of that term. */
   ledSinceUs = 0;
   isShuttingDown = false;
   readonly membershipView: MembershipView;

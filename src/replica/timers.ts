@@ -32,7 +32,7 @@ import { leaveSlowDisk } from './write/slow-disk.js';
 export function onTick(state: ReplicaState, nowUs: number): void {
   const due = Math.floor((nowUs - state.lastTickUs) / (TICK_MS * US_PER_MS));
   if (due > 0) {
-    // More would start an election over a pause in which no message could be read.
+    // Cap the ticks, or a pause in which no message could be read would start an election.
     const ticks = Math.min(due, state.raft.timers.heartbeatTicks);
     if (state.raft.leaderId === 0) state.meters.leaderlessUs += due * TICK_MS * US_PER_MS;
     for (let i = 0; i < ticks; i += 1) state.raft.tick();

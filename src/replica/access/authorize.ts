@@ -134,7 +134,7 @@ export function mayRunQuery(
   assert(row.number === query.command, 'a query is authorized by its own verb');
   if (state.access.identities.isOpen || needsNoHello(row.number)) return true;
   if (identity.kind === 'holder') return HOLDER_COMMANDS.has(row.number);
-  // WRONG_SHARD would show where another tenant's name is.
+  // `lock_name` needs the verb `read`, or WRONG_SHARD would reveal another tenant's shard.
   if (query.lockNameOffset >= 0) return identity.rights.allows('read', query.lockName);
   const { verb } = row;
   if (VERB_ROWS[verb].scope !== 'name') return hasVerb(identity, verb);

@@ -59,7 +59,7 @@ export class Identities {
     /** True while the built-in principal has no role, but leases, waits or sessions. */
     readonly hasHolders: boolean,
     private readonly port: SecurityPort,
-    /** A restored cluster admits no older principal until it is opened. Otherwise it is 0. */
+    /** The lowest principal number that a restored cluster admits until it is opened; else 0. */
     readonly firstTrusted = 0,
   ) {
     this.version = table.version;

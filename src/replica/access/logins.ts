@@ -27,7 +27,7 @@ export function presentToken(
   token: Uint8Array,
 ): Pick<Credential, 'tokenHash' | 'signed'> {
   const tokenHash = port.hashToken(token);
-  // A program may have stored the hash of a token of any form.
+  // A stored token may look like a JSON Web Token. It is then not verified as one.
   const isStored = machine.access.ownerOfToken(tokenHash.slice(0, TOKEN_ID_DIGITS)) !== undefined;
   return { tokenHash, signed: isStored ? undefined : port.verifier?.check(token, tokenHash) };
 }

@@ -10,7 +10,7 @@ export interface AccessPolicy {
   readonly isAuthEnabled: boolean;
   /** True while a restarted or joining node has not applied enough to know who may call it. */
   readonly isUnsure: boolean;
-  /** True while this node's own settings may yet stop it, so that it must not remember them. */
+  /** True while a joining node may still stop because its settings do not fit the cluster. */
   readonly mayRefuseCluster: boolean;
   readonly isEncryptionRequired: boolean;
   credentialOf(origin: Origin, token: Uint8Array | null): Credential;

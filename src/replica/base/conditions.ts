@@ -4,13 +4,13 @@
  */
 
 export const Condition = {
-  /** It fetches a snapshot, is far behind, or has a slow disk. */
+  /** The member fetches a snapshot, is far behind, or has a slow disk. */
   Stalled: 1,
   DiskSlow: 2,
   DiskLow: 4,
   /** The disk has been slow for more than one short stall. */
   DiskLasting: 8,
-  /** It was restored, and a node or a shard of the old cluster calls it. */
+  /** The member's cluster was restored, and a node or shard of the old cluster calls it. */
   OldNodeCalls: 16,
   OldShardCalls: 32,
   /** This bit and the following ones: it cannot reach the first member, the second, and so on. */
@@ -21,7 +21,7 @@ export const Condition = {
 export const QUICK_MAJORITY = 1;
 
 export class Conditions {
-  /** This node's own, as of the last tick. */
+  /** This node's own condition bits, as of the last tick. */
   own = 0;
   /** What this node says as the leader, or has last heard from one. */
   hasQuickMajority = false;

@@ -46,7 +46,7 @@ export interface ReplicaOptions {
   onSlowDisk?(target: number): void;
   readonly log: LogPort;
   readonly logState: LogState;
-  /** Without it this node forgets at a restart that it has lost entries. */
+  /** Stores that this node has lost entries. Without it, a restart forgets the loss. */
   readonly losses?: LossPort;
   /** Without it the log grows without bound, and no node can be re-seeded. */
   readonly snapshots?: SnapshotPort | null;
@@ -60,7 +60,7 @@ export interface ReplicaOptions {
   readonly usesRuns?: boolean;
   /** As leader, this node adds no lock state beyond this size. No bound by default. */
   readonly stateBytesMax?: number | undefined;
-  /** What the limit on open files leaves of CONNECTIONS_MAX and RELAYS_MAX; by default all. */
+  /** CONNECTIONS_MAX and RELAYS_MAX, or less if the limit on open files is low. */
   readonly connectionsMax?: number;
   readonly relaysMax?: number;
   /** When sparse tables shrink; DEFAULT_SHRINKING by default. */
@@ -101,7 +101,7 @@ export interface CompactionPolicy {
   /** Entries, or bytes of entries, applied since the last snapshot after which one is made. */
   readonly entries: number;
   readonly logBytes: number;
-  /** Cluster time after which less log is enough; absent: never. */
+  /** A log that spans this much cluster time gets a snapshot at fewer bytes; absent: never. */
   readonly spanMs?: number;
   /** Under heavy load, the fraction of logBytes that triggers the first snapshot; default 1. */
   readonly firstShare?: number;

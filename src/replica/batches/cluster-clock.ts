@@ -9,7 +9,7 @@ import { US_PER_MS } from '../../collections/units.js';
 import { CLOCK_STEP_MS_MAX } from '../limits.js';
 
 export class ClusterClock {
-  /** A clock that stands still only makes deadlines later. */
+  /** True while cluster time is paused. That is safe, because it only makes deadlines later. */
   isStopped = false;
   private runningMs = 0;
   private lastStampMs = 0;

@@ -69,7 +69,7 @@ export class Connection {
     this.principal = openPrincipal;
   }
 
-  /** True if the other end is no stranger, so that its port need not limit it. */
+  /** True once the other end is a known caller or shard, so that its port need not limit it. */
   get isProven(): boolean {
     return this.hasHandshake || this.isShardLink;
   }

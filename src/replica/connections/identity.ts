@@ -11,7 +11,7 @@ export interface Credential {
   /** Present if the token has the form of a JSON Web Token. */
   readonly signed?: SignedToken | undefined;
   readonly certificateName: string | null;
-  /** These two are as in Origin. */
+  /** The next two fields have the same meaning as in Origin. */
   readonly certificateUris?: string | undefined;
   readonly isOfClientCa?: boolean | undefined;
   /** The address of an HTTP caller, where the audit stream needs it. */

@@ -56,7 +56,7 @@ export function admitQuery(
   const isHigh =
     row.verb === 'self' || row.verb === 'members' || isOperating(row, connection.identity);
   const nowUs = state.options.clock.nowUs();
-  // Clients send these two when a node seems silent, and must not spend their renewals' rate.
+  // Ping and Members are free: clients probe a silent node with them, and need their rate to renew.
   const isFree = query.command === CommandKind.Ping || query.command === CommandKind.Members;
   if (!isFree && refuseOverRate(state, connection, correlation, isHigh, nowUs)) return;
   runQuery(state, { connection, correlation, query, deadlineUs });
@@ -141,7 +141,7 @@ const HANDLERS_BY_NAME: Record<keyof QueryCommands, Handler> = {
   Top: enqueueRead,
   DisabledNames: enqueueRead,
   Usage: enqueueRead,
-  // The past is asked for in outages too. The answer then says where this node's log ends.
+  // History is served without a leader too. The answer then says where this node's log ends.
   History: (state, read) =>
     state.raft.leaderId === 0 ? admitHistory(state, read, false) : enqueueRead(state, read),
 };

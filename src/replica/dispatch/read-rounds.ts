@@ -79,7 +79,7 @@ function answerBounded(state: DispatchContext, read: PendingRead): number {
     state.options.turn.soon();
     return 0;
   }
-  // A burst of reads is admitted before the first has been charged.
+  // Check the debt again here, because a burst of reads is admitted before any is charged.
   if (mayRefuseDebtor(read, row) && refuseDebtor(state, read, row.number)) return 0;
   state.reads.rowsScanned = 0;
   const cost = answerAllowed(state, read);
@@ -89,8 +89,8 @@ function answerBounded(state: DispatchContext, read: PendingRead): number {
 }
 
 /**
- * A search that has begun runs to its end, or one that costs more than a burst would never end. A
- * history query waits for its debt instead.
+ * True if the read may be refused while its caller is over its work quota. A search that has begun
+ * is not, or one that costs more than a burst would never end. A history query is delayed instead.
  */
 function mayRefuseDebtor({ connection, query }: PendingRead, row: CommandRow): boolean {
   if (connection.accounts.length === 0 || workUnitsOf(row.number).length === 0) return false;

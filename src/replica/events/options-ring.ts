@@ -9,7 +9,7 @@ import type { EventOptions } from '../../schema/rows/lease-options.js';
 import { DEFAULT_OPTIONS, EVENT_OPTIONS } from '../../schema/rows/lease-options.js';
 
 const PAGE_ROWS = 1_024;
-/** A row has its ordinal plus 1 or else 0, the length of its owner or ABSENT, and these. */
+/** A row is: ordinal + 1 (0 if empty), the owner's length or ABSENT, then these options. */
 const NUMBERS = EVENT_OPTIONS.entries.filter(({ key }) => key !== 'owner');
 const FIELDS = 2 + NUMBERS.length;
 const ABSENT = -1;

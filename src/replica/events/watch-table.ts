@@ -138,7 +138,7 @@ export class Watches {
   readonly sweep: Sweep = { next: 0, end: 0, readers: [] };
   private readonly exact = new Map<string, Topic>();
   private readonly ofPrefixes = new Map<string, Topic>();
-  /** Lists each of those under each of its prefixes, by the prefix's length. */
+  /** Indexes the topics of `ofPrefixes` by the length of a prefix, and then by that prefix. */
   private readonly byPrefix = new Map<number, Map<string, Set<Topic>>>();
   private readonly byConnection = new Map<Connection, Map<number, Watch>>();
   /** In the order of their numbers. */
@@ -268,7 +268,7 @@ export class Watches {
   }
 
   private topicOf(names: readonly Uint8Array[], isPrefix: boolean): Topic {
-    // No name has a control character.
+    // A newline separates prefixes safely, because no name has a control character.
     const key = names.map((name) => keyOf(name) + (isPrefix ? '\n' : '')).join('');
     const topics = isPrefix ? this.ofPrefixes : this.exact;
     const known = topics.get(key);

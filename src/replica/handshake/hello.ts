@@ -83,7 +83,7 @@ export function handleHello(state: HandshakeContext, read: PendingRead): void {
   });
 }
 
-/** The connection keeps its watches, waits and sessions. After a refusal it keeps its token too. */
+/** Replaces a connection's token, keeping its watches, waits and sessions. A refusal keeps all. */
 function renew(
   state: HandshakeContext,
   read: PendingRead,

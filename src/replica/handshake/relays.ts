@@ -25,7 +25,7 @@ function obstacleOf({ watches }: HandshakeContext, connection: Connection): stri
   return isAlone && connection.hasHandshake ? null : 'send relay while no other request is open';
 }
 
-/** The leader counts a caller only after its hello, so a silent one must be bounded here. */
+/** The account with too many relays. The leader cannot count a caller that sends no hello. */
 function fullAccountOf(
   { relays, options }: HandshakeContext,
   connection: Connection,
@@ -33,7 +33,7 @@ function fullAccountOf(
   return connection.accounts.find((account) => {
     const { key, quota, hasShare } = account;
     const own = relays.countOf(key) - reserveOf(connection, account);
-    // The relay that a caller replaces may still be here. Only the leader can end that one.
+    // Allow a reconnecting caller twice its quota: its old relay stays until the leader ends it.
     const factor = connection.isSuccessor ? 2 : 1;
     if (quota.connections !== undefined && own >= factor * quota.connections) return true;
     return hasShare && isBeyondShare(own, relays.all.size, options.relaysMax ?? RELAYS_MAX);
@@ -78,7 +78,7 @@ export function expireRelays(state: HandshakeContext, nowUs: number): void {
   }
 }
 
-/** A follower that only misses its leader keeps the relays, since that one may just be busy. */
+/** Ends all relays when the leader or term changes, but not while the leader is only silent. */
 function followLeader(state: HandshakeContext): void {
   const { raft, relays } = state;
   const isSameLeader = raft.leaderId === relays.leaderId || raft.leaderId === 0;

@@ -19,7 +19,7 @@ import type { HandshakeContext } from './context.js';
 
 const KEY_DIGITS = 32;
 
-/** No key reveals another, because all anonymous callers or workloads can be one principal. */
+/** A connection's key must be unguessable, as unrelated callers can share one principal. */
 export function keyOf(state: HandshakeContext, connection: Connection): string {
   if (connection.key !== '') return connection.key;
   const hash = state.access.port.hashToken(textBytes(`${state.keySecret}.${connection.number}`));
@@ -40,7 +40,7 @@ export function noteReplaced(state: HandshakeContext, { connection, query }: Pen
   if (old !== undefined) state.replaced.set(old, old.heardAtUs);
 }
 
-/** Passes the named connection's place on a full port to this hello, before another can take it. */
+/** On a full port, gives this hello the place of the silent connection that it replaces. */
 export function inheritPlace(state: HandshakeContext, { connection, query }: PendingRead): boolean {
   const old = named(state, connection, decodeText(query.replaces));
   if (old === undefined || !isSilent(state, old)) return false;

@@ -37,7 +37,7 @@ function isQuick(heard: readonly NodeCounters[], voters: readonly number[]): boo
   return quorumsOf(among(heard, voters), voters.length, true).length > 0;
 }
 
-/** A learner is promoted only if it is among the nodes that meet a condition. */
+/** False if the change promotes a learner that is not among `nodes`. */
 function hasPromoted(nodes: readonly NodeCounters[], { action, nodeId }: Change): boolean {
   return action !== MembersAction.Promoted || among(nodes, [nodeId]).length > 0;
 }

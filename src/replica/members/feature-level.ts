@@ -39,7 +39,7 @@ function levelOfAll(state: BatchContext, { voters, learners }: Members): number 
   return least;
 }
 
-/** The level of the leader's next entry, if it raises that as far as the members allow. */
+/** The highest feature level that the leader's next entry may have, given the members' levels. */
 export function levelToRaiseTo(state: BatchContext): number {
   const { raft, loggedLevel } = state;
   // Wait for an unapplied membership change, whose added or removed member also counts.
@@ -55,7 +55,7 @@ export function raiseWhenAnnounced(state: FloorContext): void {
   if (level === loggedLevel) return;
   const isFirstJump = loggedLevel < FEATURE_LEVEL_JUMP && level >= FEATURE_LEVEL_JUMP;
   const { floor, isSettled } = isFirstJump ? clockFloor(state) : { floor: 0, isSettled: true };
-  // Every member is connected, so the next heartbeat brings the clocks that are missing.
+  // Otherwise wait: every member is connected, so the next heartbeat brings the missing clocks.
   if (isSettled) proposeLevel(state, level, floor);
 }
 

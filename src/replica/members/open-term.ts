@@ -15,8 +15,8 @@ export interface TermContext extends FloorContext {
 }
 
 /**
- * The members that the first entry of a new cluster waits for. They may all know the jump, and the
- * cluster may replace one whose tokens are still in use, so it must not begin without it.
+ * The voters that a new cluster's first entry waits for, to learn if all support revision jumps. If
+ * they do, that entry must jump, as tokens of an earlier cluster may still be in use.
  */
 export function awaitedMembers(state: BaseContext): number[] {
   const { raft } = state;

@@ -14,19 +14,19 @@ import { PeerVerdict } from '../../wire/peer/messages.js';
 import { Condition } from '../base/conditions.js';
 import type { ClockPort } from '../ports.js';
 
-/** One shard is enough to hold the cluster back, so not all need to be remembered. */
+/** Old shards that are remembered. One is enough to block grants, so the rest may be forgotten. */
 const SHARDS_MAX = 256;
-/** Reports of one call differ by this much. Cluster time stands still longer for a call. */
+/** Members' reports of the same call may differ in time by up to this much. */
 const AGE_JITTER_MS = 1_000;
 
 export class Predecessor {
-  /** True from the time that grants are held back until the counter has jumped again. */
+  /** True from when grants are held back until the revision counter has jumped again. */
   owesJump = false;
-  /** True while a restart might forget a call. A follower cannot tell, and reports its age. */
+  /** True while an old node's call may be missing from the log. A follower always assumes so. */
   isCallUnlogged = false;
-  /** The leader's last entry that begins the grace period again. */
+  /** The index of this leader's last entry that restarts the grace period. */
   restartIndex = 0;
-  /** The leader's last entry that may shorten it. Until then, the log covers no call. */
+  /** The index of its last entry that may shorten the period. No call is covered before it. */
   shortenIndex = 0;
   /** False until the first call or report, so that the hot path reads no clock. */
   private hasCalled = false;
@@ -34,15 +34,15 @@ export class Predecessor {
   private nodeCalledMs = Number.NEGATIVE_INFINITY;
   /** The last call of an old node to any member, as far as this one knows. */
   private oldCallMs = Number.NEGATIVE_INFINITY;
-  /** The operator has shortened the wait in the knowledge of the calls before this time. */
+  /** Calls before this time were known when the operator shortened the wait, and are ignored. */
   private settledMs = Number.NEGATIVE_INFINITY;
-  /** A lease that the old nodes have granted until their last call may last until then. */
+  /** The latest time at which a lease that the old nodes have granted can end. */
   private oldLeasesEndMs = 0;
-  /** True while the replicated grace period lasts until then. It can become false again. */
+  /** True while the replicated grace period reaches `oldLeasesEndMs`. It can turn false again. */
   private isCovered = false;
-  /** By the caller's cluster id. */
+  /** The time of each old shard's last call, by its cluster id. */
   private readonly shardCalledMs = new Map<string, number>();
-  /** By node id, of the members whose last report had a caller. */
+  /** The members whose last report named a caller from the old cluster, by node id. */
   private readonly reports = new Map<number, { caller: Caller; atMs: number }>();
 
   constructor(
@@ -65,14 +65,14 @@ export class Predecessor {
     });
   }
 
-  /** A detached shard owns nothing, and its rejoin may find the shards that it does not know. */
+  /** Who calls this node. A detached shard ignores unknown shards: its rejoin may find them. */
   private get ownCaller(): Caller {
     if (!this.hasCalled) return Caller.None;
     if (this.machine().shards.isAttached && this.unknownShards.length > 0) return Caller.Shard;
     return this.nowMs - this.nodeCalledMs < OLD_NODE_SILENT_MS ? Caller.Node : Caller.None;
   }
 
-  /** What calls this node, or a member that reports to it. */
+  /** The part of the old cluster that calls this node, or any member that reports to it. */
   get caller(): Caller {
     if (!this.hasCalled) return Caller.None;
     const recent = [...this.reports.values()].filter(
@@ -91,12 +91,12 @@ export class Predecessor {
     return ownCaller === Caller.Shard ? Condition.OldShardCalls : Condition.OldNodeCalls;
   }
 
-  /** How long ago the call was that this node has not seen in the log; 0 if there is none. */
+  /** The age of an old node's last call, if that may be missing from the log; otherwise 0. */
   get unloggedAgeMs(): number {
     return this.isCallUnlogged ? Math.max(1, Math.floor(this.nowMs - this.oldCallMs)) : 0;
   }
 
-  /** A member repeats this also after the call was logged, or its wait shortened. */
+  /** Notes a member's report of a call. Reports go on after the call is logged or settled. */
   onUnloggedCall(ageMs: number): void {
     const calledMs = this.nowMs - ageMs;
     const isSettled = calledMs < this.settledMs || this.machine().hasGrantedSinceRestore;
@@ -116,7 +116,7 @@ export class Predecessor {
     this.reports.set(nodeId, { caller: isShard ? Caller.Shard : Caller.Node, atMs: this.nowMs });
   }
 
-  /** Returns the answer to the hello of a node of that cluster, or null for a stranger. */
+  /** The verdict on a peer's hello if this cluster has replaced `clusterId`; otherwise null. */
   judge(clusterId: string): PeerVerdict | null {
     if (!isReplacedBy(clusterId, this.machine())) return null;
     const mayGrant = this.caller === Caller.None && this.waitMsLeft === 0 && !this.isWaiting;
@@ -147,9 +147,9 @@ export class Predecessor {
   }
 
   /**
-   * Compares the replicated grace period with this node's own wait. The state may be `ageMs` old,
-   * and cluster time runs no faster than real time. No call is forgotten for being covered, because
-   * this node may have been deposed, and its successor may have shortened the period.
+   * Checks whether the replicated grace period covers this node's own wait for old leases. The
+   * state may be `ageMs` old, and cluster time runs no faster than real time. A covered call is
+   * still remembered, because this node may be deposed, and the next leader may shorten the period.
    */
   reviewLog(ageMs: number): void {
     const { grantsFrom, now } = this.machine();
@@ -157,7 +157,7 @@ export class Predecessor {
     this.isCovered = !this.isCallUnlogged;
   }
 
-  /** What is left of the wait that the last call of an old node has begun, unless it is logged. */
+  /** The time until the old nodes' leases have ended; 0 if the grace period covers it. */
   get waitMsLeft(): number {
     return this.isCovered ? 0 : this.ownMsLeft;
   }
@@ -171,8 +171,8 @@ export class Predecessor {
   }
 
   /**
-   * The operator states that no old lease lasts longer than this. Only the leader hears that. A
-   * follower cannot tell which calls it settles, so it keeps and reports them all.
+   * The operator states that no old lease lasts longer than `msLeft`. Only the leader is told. A
+   * follower cannot tell which calls came before that, so it keeps and reports them all.
    */
   shortenWait(msLeft: number): void {
     this.settledMs = this.oldCallMs + AGE_JITTER_MS;

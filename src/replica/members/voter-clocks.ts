@@ -12,7 +12,7 @@ const AGREEMENT_MS = 2_000;
 /** An older report counts as none, because that clock may have been set since. */
 const REPORT_US_MAX = 60_000 * US_PER_MS;
 
-/** These have the sender's wall clock in `logTerm`. Nodes of 0.6.0 send 0, and ignore it. */
+/** True for the messages with the sender's wall clock in `logTerm`. Nodes of 0.6.0 send 0. */
 export function carriesClock({ kind }: Message): boolean {
   return kind === MessageKind.VoteReply || kind === MessageKind.HeartbeatReply;
 }
@@ -27,7 +27,7 @@ export class VoterClocks {
   /** By node id: its wall clock, and this node's monotonic clock at that time. */
   private readonly reports = new Map<number, { unixMs: number; atUs: number }>();
 
-  /** A report of 0 is none. */
+  /** Records a member's wall clock. A `unixMs` of 0 means that it has sent none. */
   onReport(nodeId: number, unixMs: number, nowUs: number): void {
     if (unixMs > 0) this.reports.set(nodeId, { unixMs, atUs: nowUs });
   }

@@ -21,7 +21,7 @@ import { isBeyondShare } from './share.js';
 export const ACQUIRE_ROW_BYTES = ROW_BYTES.result + NAME_ROW_BYTES;
 /** The same with a free-form id, whose packed result has about 40 bytes besides that id. */
 const FREE_ACQUIRE_BYTES = ROW_BYTES.freeResult + 40 + NAME_ROW_BYTES;
-/** The sizes of sessions and their results are not tracked, so tenants pay for large ones. */
+/** Sessions and their results are charged at their largest size, as real sizes are not tracked. */
 const SESSION_BYTES = ROW_BYTES.session + METADATA_BYTES_MAX;
 const RESULT_UNIT_BYTES = ROW_BYTES.result + REQUEST_ID_BYTES_MAX;
 /** A renewal may always set this much, so that a holder can report its progress at the bound. */
@@ -36,7 +36,7 @@ const RESULTS_SHARE_LEAST = 1 / 64;
 const RESULTS_SHARE_OF_FREE = 7;
 /** The results of free-form ids may always take this part of the bound. */
 export const FREE_RESULTS_SHARE_LEAST = 1 / 4;
-/** Beyond it, they leave the last sixteenth to leases and sessions. */
+/** Beyond that share, such results are refused once the state fills this much of the bound. */
 const FREE_RESULTS_STOP = 15 / 16;
 /** Short metadata takes up to this much with its header and rounding. */
 const SHORT_METADATA_SLOT_BYTES = 80;
@@ -112,7 +112,7 @@ function overFreeResults(state: QuotaContext): Excess | null {
   const own = freeResultBytes(state, machine.usage) + coming;
   if (own < FREE_RESULTS_SHARE_LEAST * stateBytesMax) return null;
   if (countedBytes(state) + coming < FREE_RESULTS_STOP * stateBytesMax) return null;
-  // Operators pass, and the bound itself refuses new sessions and take-overs.
+  // Operators are exempt. New sessions and take-overs are refused by the memory bound instead.
   if (reservesOf(command.kind) > 1 || command.kind === CommandKind.SessionTakeOver) return null;
   const limit = machine.usage.freeResults;
   return { field: 'request', key: '', limit, advice: 'they fill the memory, so raise memory-max' };
@@ -137,7 +137,7 @@ function overTenantResults(state: QuotaContext, accounts: readonly Account[]): E
   return null;
 }
 
-/** A lease or session can always be ended, but by only one request in flight. */
+/** Lets a release or a close pass the bound, but only one in flight per lease or session. */
 function tryEnding(state: QuotaContext): boolean {
   const id = state.machine.idEndedBy(state.command);
   const { ending } = state.accounts;

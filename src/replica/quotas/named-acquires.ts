@@ -5,7 +5,7 @@ import { InFlight } from '../connections/in-flight.js';
 
 export interface Demand {
   permits: number;
-  /** The least that any of them states. */
+  /** The least semaphore capacity that any of these acquires states. */
   capacity: number;
   /** Whether one of them is exclusive and waits, or is exclusive and only tries. */
   hasWriter: boolean;
@@ -28,7 +28,7 @@ function addTo(sum: Demand, { permits, capacity, hasWriter, hasTry }: Demand): D
 }
 
 export class NamedAcquires extends InFlight {
-  /** By the index of their entry, in ascending order. */
+  /** What the acquires ask for, by the index of their entry, in ascending order. */
   private readonly demands = new Map<number, Demand>();
 
   addDemand(index: number, { mode, permits, capacity, waitMs }: Command): void {

@@ -186,7 +186,7 @@ export function boundsWaits(state: QuotaContext, { accounts }: Connection): bool
   return false;
 }
 
-/** Returns how many of the acquires in flight will wait, or minus the places left for `command`. */
+/** How many acquires in flight will queue. If negative, the places still free for `command`. */
 function comingWaiters(
   lock: LockReading | null,
   command: Command,

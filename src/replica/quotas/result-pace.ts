@@ -76,7 +76,7 @@ export class ResultPace {
   /** The room that the quiet callers need beyond what they have, if they go on at their rate. */
   private get quietToCome(): number {
     const [newest = 0, first = 0, second = 0, third = 0, fourth = 0] = this.quiet;
-    // The mean sees a caller whose requests are more than a slice apart.
+    // The mean of four slices also counts a caller whose requests are more than a slice apart.
     const inSlice = Math.max(newest, (first + second + third + fourth) / 4);
     return Math.max(0, SLICES * inSlice - this.quietSum);
   }

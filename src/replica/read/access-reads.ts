@@ -224,7 +224,7 @@ function syncStatus(state: ReadContext, { connection }: PendingRead): Answer {
   return status;
 }
 
-/** With their tokens they fit a frame. */
+/** This many administrators fit into one frame, with their tokens. */
 const ADMINISTRATORS_SHOWN_MAX = 500;
 
 const READERS = new Map<number, (state: ReadContext, read: PendingRead) => Answer>([

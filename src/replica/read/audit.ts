@@ -64,7 +64,7 @@ export function oldestAudited(state: ReadContext): number {
 /** A binary search, because entries may be evicted long before their events. */
 function oldestInMemory(state: ReadContext): number {
   const { events } = state;
-  // It counts events, because a jump may have skipped `oldest` itself.
+  // Search by the count of events, not by revision, because a jump may have skipped `oldest`.
   let low = 0;
   let high = events.distance(events.oldest, events.next);
   while (low < high) {

@@ -99,7 +99,7 @@ function newestEvents(
   for (let revision = events.next; revision > last; ) {
     revision = events.step(revision, -1);
     if (!events.isNamed(revision, name, false)) continue;
-    // Reading about a lock does not change it, and would push its own events out of the list.
+    // Skip audited reads, which would push the lock's changes out of the short list.
     if (events.kindOf(revision) === EventKind.Read) continue;
     if (isHiddenFrom(connection, events, revision)) continue;
     revisions.push(revision);

@@ -29,7 +29,7 @@ export interface Health {
   readonly leaderId: number;
   readonly isServing: boolean;
   readonly isShuttingDown: boolean;
-  /** Its disk has so many appends waiting that it takes no more entries. */
+  /** The node's disk has so many appends waiting that it takes no more entries. */
   readonly isDiskBehind: boolean;
   /** Ms since this node had last applied all that the leader had committed, or AGE_MS_UNKNOWN. */
   readonly ageMs: number;
@@ -38,13 +38,13 @@ export interface Health {
   readonly isFetchingSnapshot: boolean;
   readonly isCertificateExpired?: boolean;
   readonly hasLostEntries?: boolean;
-  /** Its disk has been slow for a while, and the leader commits quickly without it. */
+  /** The node's disk has been slow for a while, and the leader commits quickly without it. */
   readonly isOutpaced?: boolean;
-  /** It leads, but too few of its followers can store entries. */
+  /** The node leads, but too few of its followers can store entries. */
   readonly isStuck?: boolean;
   /** The running voters that are not yet linked with this starting node in both directions. */
   readonly awaitedVoters?: readonly number[] | undefined;
-  /** It is the first leader of a new cluster, and does not serve before it has heard these. */
+  /** The members that the first leader of a new cluster must hear from before it serves. */
   readonly awaitedMembers?: readonly number[];
 }
 
@@ -102,7 +102,7 @@ export function checkCondition(state: ReadContext, ticks: number): void {
 export interface Verdict {
   /** Why a majority cannot rely on this node; null if it can. */
   readonly impairment: Impairment | null;
-  /** Only a serving leader knows them. */
+  /** The majorities that can commit. Only a serving leader knows them. */
   readonly quorums: number[][] | null;
 }
 

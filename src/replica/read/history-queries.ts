@@ -9,16 +9,16 @@ export interface HistoryQuery {
   readonly correlation: number;
   readonly spans: SpanQuery;
   readonly limit: number;
-  /** ClockPort µs from which it is answered with `busy`, while the caller is still there. */
+  /** When to answer `busy`, in ClockPort µs, so that the caller hears it before its deadline. */
   readonly reportAtUs: number;
-  /** True if it has had its read point. */
+  /** True if the query is linearizable: the applied state has every committed entry. */
   readonly isCurrent: boolean;
 }
 
 export class HistoryQueries {
   readonly waiting: HistoryQuery[] = [];
   running: HistoryQuery | null = null;
-  /** The job of the query that is half done, and until when the others wait for it. */
+  /** The job of a half-done query, for which the history thread is reserved until that time. */
   reservedFor = 0;
   reservedUntilUs = 0;
   readonly shares = new ReadShares(HISTORY_QUERIES_MAX, () => this.waiting);

@@ -37,7 +37,7 @@ const TOO_MANY = 'these locks had too many holders and waiters at a time; give a
 const OTHER_SCOPE =
   'the cursor is from a query about other locks, or the caller’s rights have changed; begin again';
 
-/** Never 0. */
+/** A checksum of the names, which ties a cursor to its query. It is never 0. */
 function scopeOf(names: readonly Uint8Array[], isPrefix: boolean): number {
   const hash = names.reduce((seed, name) => hashBytes(name, 0, name.length, seed), +isPrefix);
   return (hash >>> 0) + 1;
@@ -136,7 +136,7 @@ export function onSpans(state: ReadContext, { part, shards, work, hasTooMany }: 
   }
   const nowUs = options.clock.nowUs();
   if (part.state === 'busy' && part.next.job > 0) {
-    // Another query would discard the work so far, and then neither might ever finish.
+    // Reserve the thread for this job. Two queries could otherwise discard each other's work.
     histories.reservedFor = part.next.job;
     histories.reservedUntilUs = nowUs + HISTORY_RETURN_US;
   }

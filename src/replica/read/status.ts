@@ -103,7 +103,7 @@ function readCounters(state: ReadContext): { [name: string]: number } {
   return gauges;
 }
 
-/** A follower keeps a wait for old nodes also after the leader has shortened it. */
+/** Only the leader counts its wait for old nodes, as a follower's misses any shortening. */
 function graceMsLeft(state: ReadContext): number {
   const { grantsFrom, now } = state.machine;
   return Math.max(isServing(state) ? state.predecessor.waitMsLeft : 0, grantsFrom - now);

@@ -31,12 +31,12 @@ export const DEFAULT_POLICY: CompactionPolicy = {
   spanMs: SNAPSHOT_SPAN_MS,
 };
 
-/** Node ids that differ by less have different bounds on entries. */
+/** The thresholds of entries and time repeat after this many node ids. */
 const STAGGER_STEPS = 8;
 const STAGGER_SHARE = 0.04;
 /** Number of distinct offsets for the first snapshot under heavy load. */
 const TURNS = 5;
-/** Snapshots that are due by time take at most a fifth of the history. */
+/** A snapshot is due by time only once the log is this many times the last snapshot's size. */
 const SPAN_SNAPSHOTS = 4;
 
 /**
@@ -173,7 +173,7 @@ export class Compaction {
     return (this.isHeavyLoad && this.bytesSince >= this.snapshotBytes) || this.spansLong;
   }
 
-  /** A history query replays from the last snapshot before its range, so that must be near. */
+  /** True if a snapshot is due by time. A history query replays from one, so they must be close. */
   private get spansLong(): boolean {
     const { spanMs = Number.POSITIVE_INFINITY } = this.policy;
     if (this.lastStampMs - this.firstStampMs < spanMs) return false;

@@ -52,7 +52,7 @@ export function decodeLogged(
   command.end = end;
 }
 
-/** It takes the general path, so a replay's digest also checks what a node has applied in runs. */
+/** Replays entries on the general path, so its digest also checks what a node applied in runs. */
 export class Replayer {
   private readonly reader = new EntryReader();
   private readonly command = new Command();

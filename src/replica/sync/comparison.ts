@@ -106,7 +106,7 @@ export class Comparison {
       return NOTHING;
     }
     const taken = this.takeRevoked(state, page, { name: 'reported', subject });
-    // A shard that is catching up differs for a moment.
+    // Report differences only while no change is under way, since a lagging shard differs too.
     return isQuiet ? { ...taken, ...differencesOf(own.records, phase.records) } : taken;
   }
 

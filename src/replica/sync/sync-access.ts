@@ -32,7 +32,7 @@ export function tokenFor({ access }: ReadContext, secret: string, clusterId: str
 
 /** The key that this shard tells that cluster to expect. */
 export function ownKeyFor(state: ReadContext, clusterId: string): string {
-  // No token has the key '', so it ends the earlier one even before there is a new one.
+  // No token matches '', so returning it revokes the old token even before a new one exists.
   return state.machine.access.get('keys', '')?.[clusterId] ?? '';
 }
 
@@ -45,7 +45,7 @@ export function isTrusted({ access }: ReadContext, { origin, hasHandshake }: Con
   return access.identities.isOpen || ((origin.nodeId ?? 0) > 0 && !hasHandshake);
 }
 
-/** A stored key of level 10 has its token in backups, so it never counts. */
+/** Checks a shard's token. A key stored at level 10 never counts: its token is in backups. */
 export function isOwnToken(state: ReadContext, asker: ShardRecord, token: string): boolean {
   const peer = peerOf(state.machine, asker);
   return peer?.key === keyOf(state, token) && (peer.level ?? 0) >= FEATURE_LEVEL_FLOOR;

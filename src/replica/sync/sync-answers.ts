@@ -81,7 +81,7 @@ function changesAfter(state: ReadContext, seen: Vector): SharedChange[] {
   return changes;
 }
 
-/** A shard that answers at its known addresses reports new ones there. A caller may be a clone. */
+/** Takes the asker's new addresses only if its known ones are silent, since it may be a clone. */
 function takeAddresses(state: ReadContext, asker: ShardRecord, { record }: ExchangeRequest): void {
   if (record?.cluster_id !== asker.cluster_id) return;
   const update = addressUpdate(state, record);
@@ -129,7 +129,7 @@ function contentFor(state: ReadContext, request: ExchangeRequest): ExchangeConte
   };
 }
 
-/** Returns an error code if there is no answer. A stranger gets that of any early request. */
+/** Answers, or gives an error code. A stranger gets UNAUTHENTICATED, as for any early request. */
 export function answerOf(
   state: ReadContext,
   bytes: Uint8Array,
@@ -144,7 +144,7 @@ export function answerOf(
   if (asker === undefined) return ErrorCode.Unauthenticated;
   const ageMs = state.freshness.ageMs(state.appliedIndex, options.clock.nowUs());
   const isCurrent = isServing(state) || ageMs <= SYNC_AGE_MS_MAX;
-  // Only under a leader of the last release can the level be lower. Its keys are then different.
+  // The level is below the floor only under a leader of the last release, whose keys differ.
   if (!isCurrent || machine.featureLevel < FEATURE_LEVEL_FLOOR) return ErrorCode.NoQuorum;
   const key = ownKeyFor(state, request.from);
   const isAllowed = needsNoToken || isOwnToken(state, asker, request.token);
@@ -155,7 +155,7 @@ export function answerOf(
   return { key, httpPort, content, level: machine.featureLevel };
 }
 
-/** With TLS, only a node's own connection counts, or any client could stop all grants. */
+/** Notes a call from an old shard. With TLS only nodes count, or a client could stop all grants. */
 function noteOldShard(state: ReadContext, connection: Connection, bytes: Uint8Array): void {
   const { origin, hasHandshake } = connection;
   if (!restoreOf(state.machine) || hasHandshake || (origin.isTls && !origin.nodeId)) return;

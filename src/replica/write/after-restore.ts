@@ -25,12 +25,12 @@ import { clockFloor } from '../members/leader-floor.js';
 import { isDecided } from '../quotas/operation-quotas.js';
 import type { AdmissionContext } from './context.js';
 
-/** An operator has to act, so an earlier retry is pointless. */
+/** The retry hint is long, because these refusals last until an operator acts. */
 const RETRY_MS = 1_000;
 const WAIT_TEXT =
   'old nodes have run after the restore, so the grace period has begun again; see holdfast status';
 const SHORTENING_TEXT = 'an earlier request to shorten the grace period is not decided yet';
-/** Waiters are granted as the grace period ends, so the jump comes this much earlier. */
+/** The counter jumps this long before the grace period ends, when waiters are granted. */
 const JUMP_AHEAD_MS = 2_000;
 
 function isHeldBack({ access, predecessor }: AdmissionContext): boolean {
@@ -53,7 +53,7 @@ function isShortening({ predecessor, appliedIndex, raft, open }: AdmissionContex
   return appliedIndex < Math.min(predecessor.shortenIndex, raft.lastIndex + Math.sign(open.count));
 }
 
-/** Only the leader knows that no shortening is under way, so only its log can cover a call. */
+/** Checks if the log covers old nodes' calls. Only a leader with no shortening pending can tell. */
 function reviewLog(state: AdmissionContext): void {
   const { predecessor, clusterClock, machine } = state;
   if (machine.featureLevel < FEATURE_LEVEL_RESTART_GRACE) return;
@@ -62,7 +62,7 @@ function reviewLog(state: AdmissionContext): void {
   predecessor.reviewLog(isSure ? ageMs : Number.POSITIVE_INFINITY);
 }
 
-/** The clock stands still during the calls, so one or two entries are enough for all of them. */
+/** Logs a restart of the grace period. Cluster time is paused during calls, so few are needed. */
 function logOldCall(state: AdmissionContext): void {
   const { predecessor, loggedLevel, raft, machine } = state;
   if (!isServing(state)) predecessor.restartIndex = 0;
@@ -72,27 +72,27 @@ function logOldCall(state: AdmissionContext): void {
   }
 }
 
-/** Call it on each tick. */
+/** Pauses cluster time, logs old nodes' calls and makes the final jump. Call it on each tick. */
 export function followRestore(state: AdmissionContext): void {
   const { machine, predecessor, clusterClock } = state;
   reviewLog(state);
   const leftMs = machine.grantsFrom - machine.now;
   const isTooShort = predecessor.caller !== Caller.None || leftMs < predecessor.waitMsLeft;
-  // The applied state of a new leader may lack a shortening that is in its log.
+  // Pause for an unlogged call too: a new leader may not have applied a logged shortening yet.
   clusterClock.isStopped = leftMs > 0 && (isTooShort || predecessor.isCallUnlogged);
   if (predecessor.isCallUnlogged) logOldCall(state);
   const isInGrace = leftMs > JUMP_AHEAD_MS;
   if (isInGrace || isHeldBack(state)) predecessor.owesJump = restoreOf(machine) !== undefined;
   else if (predecessor.owesJump) {
     if (isServing(state)) jump(state);
-    // Another node jumps when it is elected.
+    // A follower owes no jump, because it makes one when it is elected.
     predecessor.owesJump = !isServing(state) && state.raft.role === Role.Leader;
   }
 }
 
 /**
- * Replies and returns true if the command may not be logged. A decided retry may, unless a
- * shortening is under way. It can close the open batch.
+ * Refuses an acquire or a ShortenGrace while grants are held back, and then returns true. A retry
+ * that has a stored result passes, unless a shortening is pending. It may close the open batch.
  */
 export function refuseAfterRestore(
   state: AdmissionContext,
@@ -103,7 +103,7 @@ export function refuseAfterRestore(
   const isAcquire = command.kind === CommandKind.Acquire;
   if (!isAcquire && command.kind !== CommandKind.ShortenGrace) return false;
   if (!isAcquire && isShortening(state)) {
-    // This may be its retry, which must not settle the calls that have come since.
+    // This may be a retry of the pending request, and must not settle calls that came after that.
     replyRefusal(state, connection, correlation, ErrorCode.Overloaded, SHORTENING_TEXT, RETRY_MS);
     return true;
   }
@@ -118,7 +118,7 @@ export function refuseAfterRestore(
     else followRestore(state);
     if (shortens) {
       predecessor.shortenIndex = state.raft.lastIndex + 1;
-      // An earlier entry that begins the period again is undone, so a later call needs its own.
+      // The shortening undoes any earlier restart entry, so a later call needs a new one.
       predecessor.restartIndex = 0;
     }
     return false;

@@ -227,7 +227,7 @@ function answer(
     replyBadRequest(state, connection, correlation, command);
     return;
   } else if (outcome.code === OutcomeCode.Limit && decodeText(outcome.blob) !== 'sequence') {
-    // A full session window opens with the next acknowledgement, so that needs no pause.
+    // Add a retry delay, except for a full session window, which the next ack opens.
     const message = limitMessage(state, command);
     replyOutcome(state, connection, correlation, outcome, message, RETRY_LIMIT_MS);
     return;
@@ -239,7 +239,7 @@ function explanationOf(state: ApplyContext, command: Command, caller: Connection
   const { outcome } = state;
   if (outcome.code === ErrorCode.CrossShard) return SPANS_SHARDS;
   if (outcome.code !== OutcomeCode.LockBusy) return messageOf(outcome);
-  // A client describes a holder that has metadata by itself.
+  // Send no message if the holder has metadata, from which the client describes it.
   if (command.kind !== CommandKind.Acquire || outcome.token === 0 || outcome.blob.length > 0)
     return null;
   const at = command.nameOffsetAt(outcome.nameIndex);

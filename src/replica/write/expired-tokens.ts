@@ -24,7 +24,7 @@ export function makeRoomForToken(state: AdmissionContext): void {
     if (expiresAt === 0 || expiresAt > unixMs) continue;
     const subject = hash.slice(0, TOKEN_ID_DIGITS);
     const fields = { subject, actor: 'cluster', reason: 'the token has expired' };
-    // With this request id, a second revocation in flight is a retry and not a refusal.
+    // The request id is fixed, so a second revocation in flight is a retry and is not refused.
     const request = `${EXPIRY_REQUEST}${subject}-${expiresAt}`;
     addOwnOperation(state, operationOf(Commands.TokenRevoke, fields, { request }));
   }
