@@ -82,7 +82,7 @@ const CONVERSION = {
 const FEATURE_LEVEL_ACKNOWLEDGE = 13;
 export const FEATURE_LEVEL_METADATA_ORDER = 13;
 
-/** A renewal has no request id, so only this number shows that a copy of it is late. */
+/** Renewals have no request id, so this number keeps a late one from undoing newer metadata. */
 const METADATA_ORDER = optional(
   'metadata_order',
   'uint',
