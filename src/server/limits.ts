@@ -53,7 +53,7 @@ export const OPEN_FILES_AMPLE = 65_536;
 /** A node keeps a 16th of its open files for its disk, threads and peers, within these bounds. */
 export const OWN_FILES_LEAST = 192;
 export const OWN_FILES_MAX = 2_048;
-/** A full port still accepts this many connections, by the same share, for probes and refusals. */
+/** A full port accepts extra connections for probes and refusals: a 16th of the files left. */
 export const SPARE_CONNECTIONS_LEAST = 32;
 export const SPARE_CONNECTIONS_MAX = 1_024;
 /** With a lower limit on open files, uWebSockets.js is not used: it cannot count connections. */

@@ -29,7 +29,7 @@ const DIALS_FIRST_MAX = 8_192;
 
 const PORT_MAX = { client: CONNECTIONS_MAX, http: HTTP_CONNECTIONS_MAX };
 const PLACES_MAX = PORT_MAX.client + PORT_MAX.http;
-/** The connections to a former leader stay open for a while. */
+/** Twice the callers, because connections to a former leader stay open for a while. */
 const FORWARDS_MAX = 2 * (HTTP_CALLERS_MAX + HTTP_CALLERS_RESERVE);
 const REMEDY = `raise it to ${OPEN_FILES_AMPLE}, with LimitNOFILE or ulimit -n`;
 
@@ -50,7 +50,7 @@ function partOf(whole: number, share: number, least: number, max: number): numbe
   return Math.min(max, Math.max(least, Math.floor(whole * share)));
 }
 
-/** Node has already raised the soft limit to the hard one. */
+/** The soft limit on open files, which Node has already raised to the hard one. */
 export function openFilesLimit(): number {
   const report = process.report.getReport() as { userLimits?: { open_files: { soft: unknown } } };
   const soft = report.userLimits?.open_files.soft;

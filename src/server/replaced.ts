@@ -24,7 +24,7 @@ function fileOf({ dataDirectory }: Options): string {
   return path.join(dataDirectory, 'replaced');
 }
 
-/** Throws BootstrapRefused if this node was told in an earlier run. */
+/** Throws BootstrapRefused if an earlier run learned that this node's cluster was replaced. */
 export function demandNotReplaced(options: Options): void {
   if (!options.resumesReplaced && fs.existsSync(fileOf(options))) {
     throw new BootstrapRefused(REPLACED);

@@ -53,8 +53,8 @@ export interface ServeOptions extends NodeAddresses {
   /** True if this node admits no caller while authentication is off. */
   readonly isAuthRequired?: boolean;
   /**
-   * Which of those two hold only because a listener is beyond loopback. The node may then have
-   * served without them before.
+   * Whether `isTlsForced` and `isAuthRequired` are set only because a listener is beyond loopback.
+   * The node may then have served without them before.
    */
   readonly implied?: { readonly isTlsForced: boolean; readonly isAuthRequired: boolean };
   /** True if the node starts on storage that may lose data, or let a second node in. */

@@ -3,10 +3,10 @@ import { type Family, gauge, type Sample } from '../observe/families.js';
 import { COUNTED, type Limits, sumOf, type TenantUsage } from '../views/usage.js';
 import { METRIC_TENANTS_MAX } from './limits.js';
 
-/** No tenant can have these names. */
+/** Labels for callers without a tenant and for the smaller tenants. No tenant can be so named. */
 const [NO_TENANT, OTHER_TENANTS] = ['(none)', '(other)'];
 
-/** `tenants` has the one that holds most first. */
+/** Merges the tenants beyond METRIC_TENANTS_MAX into one. The largest must come first. */
 function bounded(tenants: readonly TenantUsage[]): TenantUsage[] {
   const named = tenants.filter(({ tenant }) => tenant !== null);
   if (named.length === 0) return [];

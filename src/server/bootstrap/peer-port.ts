@@ -58,7 +58,7 @@ export async function openPeerPort(
       // The token is written before the request and withdrawn after it, so it is read in between.
       if (!isInitRequested(options.dataDirectory) || refuseFirstToken(options)) return false;
       startsClosed = readFirstToken(options.dataDirectory) !== null;
-      // `init` offers a token as soon as it sees that this node requires one.
+      // Wait for the first token, which `init` writes once it sees that this node requires one.
       if (options.isAuthRequired && !startsClosed) return false;
       return isInitRequested(options.dataDirectory);
     },

@@ -60,7 +60,7 @@ export class HistoryReads {
   private readonly asked = new Map<number, number>();
   /** The unanswered query. */
   private query: SpanQuery | null = null;
-  /** The query, with the number of the thread's job, that this job can go on with; '' for none. */
+  /** Identifies the query and job that the thread can continue without a new replay; '' if none. */
   private jobKey = '';
   private sealedIndex = 0;
   private sealedRevision = 0;
@@ -85,10 +85,10 @@ export class HistoryReads {
     });
   }
 
-  /** Each seal starts a segment, so a few recent entries go along with the query instead. */
+  /** Starts a query. A few unsealed entries are sent with it, as a seal would start a segment. */
   findSpans(request: SpanRequest): void {
     const goesOn = keyOf(request.query) === this.jobKey;
-    // A job ends at the head with which it began, so only the query that began it may go on.
+    // A job's log ends where it did at its start, so any other query needs a new job.
     const job = goesOn ? request.query.position.job : randomInt(1, 2 ** 40);
     const query = { ...request.query, position: { ...request.query.position, job } };
     this.query = query;
@@ -99,7 +99,7 @@ export class HistoryReads {
     this.postAfter(sealed, () => (this.query === query ? { spans } : null));
   }
 
-  /** The files are about to be replaced, or have been: the thread starts afresh. */
+  /** Stops the thread, because the history's files are being replaced. A later read restarts it. */
   reset(): void {
     this.endWorker('busy');
     this.sealedIndex = 0;

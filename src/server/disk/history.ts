@@ -90,7 +90,7 @@ export class NodeHistory implements HistoryPort {
   async afterDrop(index: number): Promise<void> {
     const { pool, dataDirectory, bytesMax } = this.options;
     const removeOlder = () => pool.run('removeBefore', { dataDirectory, index });
-    // A snapshot is of no use without the entries after it.
+    // Older snapshots cannot be replayed if the segments after them were lost, so delete them.
     if (this.hasLostSegments) await removeOlder();
     try {
       const freeBytesMin = this.options.freeBytesMin?.() ?? 0;

@@ -87,7 +87,7 @@ function outcomeName(code: number): string {
   return code < 0 ? HUNG_UP : codeName(code);
 }
 
-/** The exporter tells only its log of a partial success, just before it reports a full one. */
+/** The exporter reports a partial success as a full one, and only logs the rejected spans. */
 let partialSuccess: { rejectedSpans?: unknown; errorMessage?: unknown } = {};
 
 function listenForPartialSuccess(): void {
