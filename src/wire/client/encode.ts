@@ -60,7 +60,7 @@ export function operationOf<Row extends CommandRow>(
   { request = null, session = null, acknowledged = null, trace = null }: Head = NO_HEAD,
 ): PackValue[] {
   const { number, isLogged } = command;
-  // The array lives as long as its request, so V8 might learn to allocate a literal as old.
+  // Copy the literal: the array lives long, so V8 might start to allocate the literal as old.
   const operation: PackValue[] = (
     isLogged ? [number, request, session, acknowledged, trace] : [number]
   ).slice();

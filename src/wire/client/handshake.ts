@@ -8,7 +8,7 @@ import type { Reply } from './reply-decoder.js';
 
 /** The client name of the connections over which a node forwards HTTP requests to the leader. */
 export const FORWARDER_NAME = 'http-forward';
-/** The client names of connections that carry a single stream. They get a share of a node's. */
+/** The client names of single-stream connections, which may fill only a share of a node's port. */
 export const WATCHER_NAME = 'holdfast-watch';
 export const AUDITOR_NAME = 'holdfast-audit';
 /** The client name of the CLI's short commands, for which a full node has a reserve. */
@@ -41,7 +41,7 @@ export interface Handshake {
   readonly shard?: number;
   /** The node's Raft term. */
   readonly term: number;
-  /** A later hello can give it as `replaces`. */
+  /** Identifies this connection. A client that reconnects sends it as `replaces`. */
   readonly connectionKey?: string;
 }
 
@@ -83,7 +83,7 @@ export function decodeHandshake({ fields }: Reply): Handshake | null {
 
 /**
  * Turns the welcome of a node that is too old into a refusal, and returns any other reply as it is.
- * Such a node sends no term. Its level cannot tell, because every node reports 1 after a start.
+ * An old node is known by its missing term, since any node reports feature level 1 after a start.
  */
 export function refuseOldNode(reply: Reply, address: string): Reply {
   const { code, fields } = reply;

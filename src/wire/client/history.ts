@@ -45,7 +45,7 @@ export type HistoryPart = {
   readonly created_ms: number;
   /** True if no other shard had any of the names in the time that this part covers. */
   readonly is_sole_owner: boolean;
-  /** Otherwise, the shards of that time that have been removed since. */
+  /** If not `is_sole_owner`, the shards of that time that have been removed since. */
   readonly removed_shards: readonly string[];
 };
 

@@ -214,7 +214,7 @@ export const PeerVerdict = {
   Undecided: 9,
   /** The answering node is of a restored cluster that has replaced the caller's. */
   Replaced: 10,
-  /** The same, but that cluster still waits for its operator, and may be a rehearsal. */
+  /** Like Replaced, but the restored cluster cannot grant yet, and may be only a rehearsal. */
   BeingReplaced: 11,
   /** The answering node encrypts its data, and the backup client would not. */
   BackupNeedsKey: 16,
@@ -360,7 +360,7 @@ export function decodeMessage(bytes: Uint8Array, start: number, end: number): Me
   return message;
 }
 
-/** Spares the log a reading of the message's entry. `start` is that of its checked body. */
+/** Keeps the entry's checksum, so the log need not compute it. `start` is that of the body. */
 export function keepEntryChecksum(
   { entries }: Message,
   bytes: Uint8Array,
