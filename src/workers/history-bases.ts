@@ -79,13 +79,13 @@ export class HistoryBases {
       if (typeof found !== 'string') return found;
       fault += `snapshot ${directory}: ${found}. `;
     }
-    // A snapshot that was dropped meanwhile is no damage.
+    // Report no fault if the snapshot was only dropped from the history during the load.
     if (this.list().some((base) => base.index === index)) this.fault = fault;
     this.damaged.add(index);
     return null;
   }
 
-  /** Keeps a failure to read for the node's log. Throws it again if it is only a shortage. */
+  /** Keeps a read error for the node's log. A shortage of files or memory is thrown again. */
   note(error: unknown): void {
     if (isShortage(error)) throw error;
     if (!(error instanceof RecordedGap)) this.fault = messageOf(error);

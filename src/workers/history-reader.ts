@@ -126,7 +126,7 @@ export class HistoryReader {
         tried = base?.index ?? -1;
         const cursor = this.cursorAt(ask.from, base);
         if (cursor !== null) return this.readFrom(cursor, ask);
-        // An older base leads to the same events as a damaged one.
+        // Without any base, give up. After a damaged one, the loop tries the next older base.
         if (base === undefined) return null;
       } catch (error) {
         this.forget();
@@ -166,7 +166,7 @@ export class HistoryReader {
       try {
         cursor.step(from);
       } catch (error) {
-        // The events before the damage are sound. The next read meets it again.
+        // Return the events before the damage. The next read starts at the damage, and fails.
         if (cursor.next <= from) throw error;
         this.forget();
         break;

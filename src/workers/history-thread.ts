@@ -12,14 +12,14 @@ export type HistoryQuestion =
   | { readonly readId: number; readonly ask: HistoryAsk }
   | { readonly spans: SpanAsk };
 
-/** What the thread has met on its way; '' for nothing. */
+/** The damage and the shortage that the thread met during a request; each is '' if none. */
 interface Trouble {
   readonly fault: string;
   /** A lack of memory or descriptors, which says nothing about the history. */
   readonly shortage: string;
 }
 
-/** A page, or null and the first later revision that may be readable, or 0. */
+/** The answer to a read. If it is null, `resumesAt` is the next revision to try, or 0. */
 export interface PageReport extends Trouble {
   readonly readId: number;
   readonly answer: HistoryAnswer | null;
@@ -48,7 +48,7 @@ function readPage(readId: number, ask: HistoryAsk): PageReport {
   return { readId, answer, resumesAt, fault: bases.takeFault(), shortage: answer?.shortage ?? '' };
 }
 
-/** A job has a state of its own, so it takes the place of one cursor. */
+/** Runs a query job. Its replayed state takes the memory of one cursor, so one fewer is kept. */
 function readSpans(ask: SpanAsk): SpanReport {
   reader.keepAtMost(HISTORY_CURSORS_MAX - 1);
   let report: SpanReport;

@@ -12,7 +12,7 @@ export const HISTORY_OPEN_SPANS_MAX = 100_000;
 export const HISTORY_PART_WORK = 1_000_000;
 /** Entries and events that a history query may always replay for times outside its range. */
 export const HISTORY_OUTER_WORK = 200_000;
-/** Beside a larger state, a history query loads no second one, and estimates early starts. */
+/** Above this state size, a history query estimates early starts, and loads no second state. */
 export const HISTORY_SPARE_STATE_BYTES = 64 << 20;
 
 /** Memory of a state that is copied for a snapshot in one turn. More: the log is replayed. */

@@ -160,7 +160,7 @@ export class WorkerPool {
       niceIncrement: this.threadNice,
       workerData: { terminationCells: this.guard.cells },
     });
-    // This reports only a thread without a job. The queued jobs would wait for it for ever.
+    // 'error' reports a thread that failed without a job. Queued jobs would wait for it for ever.
     return pool.on('error', (error) => this.abandon(pool, error));
   }
 
@@ -169,7 +169,7 @@ export class WorkerPool {
     try {
       return pool.run(task, { name });
     } catch (error) {
-      // It has no thread to end. Destroying it would reject a promise that nobody has received.
+      // Only drop the pool: it has no thread, and destroying it would cause an unhandled rejection.
       this.pool = null;
       throw new NoThread(error);
     }

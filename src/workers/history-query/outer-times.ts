@@ -1,7 +1,7 @@
 /**
- * Finds the starts and ends that lie outside the range of a query. Each search replays only the
- * intervals between two bases in which one of them lies. It replays at least one interval, and
- * more only while that costs no more than the query itself has.
+ * Finds the starts and ends of spans that lie outside the time range of a query. Each search
+ * replays only the intervals between two bases (snapshots) that contain one. It replays at least
+ * one interval, and more only while that costs no more than the query itself has so far.
  */
 import type { LockMachine } from '../../core/locks/lock-machine.js';
 import { Mode } from '../../schema/primitives.js';
@@ -16,12 +16,12 @@ function workLimitOf({ work }: TimedLog): number {
   return work + Math.max(work, HISTORY_OUTER_WORK);
 }
 
-/** The base from which a replay reaches the event with this revision first. */
+/** The newest base before the event with this revision. */
 export function baseBefore({ bases }: TimedLog, revision: number): HistoryBase | undefined {
   return bases.findLast((base) => base.revision < revision);
 }
 
-/** A lease keeps the revision of its grant, so that is all that a later state tells. */
+/** True if the span's shared lease is still exclusive in this state, so its start is unknown. */
 function isDowngradedLater(span: Span, { claims }: LockMachine): boolean {
   if (span.kind !== SpanKind.Hold || modeOf(span) !== Mode.Shared) return false;
   const [first] = claims.of(span.name);
@@ -65,7 +65,7 @@ function* followInterval(log: TimedLog, replay: Replay, tracker: SpanTracker): S
   return true;
 }
 
-/** Of the bases from `index` on, the last one in which all spans are open, or else the first. */
+/** Replays from the last base at or after `index` with all spans still open, else the first. */
 function* lastWithAll(log: TimedLog, index: number, tracker: SpanTracker): Sliced<Replay | null> {
   for (;;) {
     let later = log.bases.filter((base) => base.index >= index);
@@ -81,7 +81,7 @@ function* lastWithAll(log: TimedLog, index: number, tracker: SpanTracker): Slice
   }
 }
 
-/** Null if the base is damaged. */
+/** True if all tracked spans are still open at `base`. Null if the base is damaged. */
 function* hasAllAt(log: TimedLog, base: HistoryBase, tracker: SpanTracker): Sliced<boolean | null> {
   const replay = yield* log.replayFrom(base);
   if (replay === null) return null;
@@ -89,7 +89,7 @@ function* hasAllAt(log: TimedLog, base: HistoryBase, tracker: SpanTracker): Slic
   return tracker.endedIn(replay.machine).length === 0;
 }
 
-/** Gives up the open spans that a later state lacks, or without a state all of them. */
+/** Sets the cause `unknown` on open spans that have ended in `later`, or without it on all. */
 function giveUp(tracker: SpanTracker, later?: LockMachine): void {
   for (const key of later ? tracker.endedIn(later) : [...tracker.open.keys()]) {
     (tracker.open.get(key) as Span).cause = CAUSE_UNKNOWN;

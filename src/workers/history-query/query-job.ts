@@ -23,7 +23,7 @@ import { Trail } from './trail.js';
 
 /** What a job has found, before the node's main thread adds its part. */
 export type Found = Omit<SpanPage, 'work'>;
-/** Yields nothing while it works, and each part but the last, which it returns. */
+/** A job's steps. Earlier parts are passed in `found`, and the last one is returned. */
 type Parts = Generator<unknown, Found>;
 
 /** More spans are open at once than a job may keep. */
@@ -72,7 +72,7 @@ export class QueryJob {
     return position.revision > 0 ? baseBefore(log, position.revision) : log.baseAt(sinceMs);
   }
 
-  /** True if the state is that at the position, or at the start of the range. */
+  /** True once the replay is at the query's position, or without one at the start of the range. */
   private isReached(replay: Replay): boolean {
     const { position, sinceMs } = this.query;
     if (position.revision > 0) return replay.machine.revision + 1 >= position.revision;
@@ -145,7 +145,7 @@ export class QueryJob {
     const here = this.positionAt(replay, true, skip);
     const { open } = this.tracker;
     for (const [key, span] of open) if (!this.isWanted(span)) open.delete(key);
-    // The order must not depend on whether this job has seen the start of a span.
+    // Sort by token if there is one: a span's revision depends on whether the job saw its start.
     const rankOf = ({ token, revision }: Span): number => token || revision;
     const spans = [...open]
       .sort(([key, one], [next, other]) => rankOf(one) - rankOf(other) || (key < next ? -1 : 1))
@@ -186,7 +186,7 @@ export class QueryJob {
       isPrefix
         ? [...summaryUnder(map.tables, name).slots.keys()].every((owner) => owner === map.self)
         : map.owns(name, 0, name.length);
-    // Until a new shard has the layout, it takes itself for a cluster without shards.
+    // Until a new shard has the layout, its state looks like that of a cluster without shards.
     this.isSoleOwner &&= map.isSharded ? map.isAttached && names.every(owns) : shard === 0;
     for (const { number } of liveShards(map)) this.shards.add(number);
   }
@@ -209,7 +209,7 @@ export class QueryJob {
     return { part, shards: [...this.shards] };
   }
 
-  /** Names the first base after `index` and after the position. */
+  /** The answer for a gap. It resumes at the first base after `index` and the query's position. */
   private lacks(index: number, isAtEnd = false): Found {
     const { log } = this;
     const { position } = this.query;

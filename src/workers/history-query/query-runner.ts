@@ -16,7 +16,7 @@ const STEPS_PER_CLOCK_CHECK = 16;
 export interface SpanAsk {
   readonly query: SpanQuery;
   readonly limit: number;
-  /** Null to go on with the job, which is at the query's position. */
+  /** The log's end for a new job. Null continues the kept job, which is at the query's position. */
   readonly head: LogHead | null;
 }
 

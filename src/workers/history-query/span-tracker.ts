@@ -59,9 +59,9 @@ export function modeOf({ options }: Pick<Span | Claim, 'options'>): number {
 }
 
 export class SpanTracker {
-  /** By kind, token or place, and name. */
+  /** The open spans, keyed by kind, token or place, and name. */
   readonly open = new Map<string, Span>();
-  /** In the order of their ends. The caller empties it. */
+  /** The spans that have ended, in that order. The caller empties the list. */
   ended: Span[] = [];
   /** False once only the ends of the open spans are wanted. */
   opensSpans = true;
@@ -106,7 +106,7 @@ export class SpanTracker {
       this.end(keyOf(of, number, name), moment, why);
     const start = (of: SpanKind, number: number, claimant: Claimant | null, before?: Party) => {
       if (!this.opensSpans) return;
-      // The claim may have ended again within the same command.
+      // Used if the claim has ended within the same command, so that the state no longer has it.
       const nobody = { principal, session: -1, sessionMetadata: null, metadata: null };
       const party = claimant === null && before ? before : partyOf(machine, claimant ?? nobody);
       this.start(of, number, { name, revision, principal, options }, moment, party);

@@ -94,7 +94,7 @@ export class TimedLog {
     return this.startOf(base).stampMs + this.offsetAt(base);
   }
 
-  /** The last base before all entries from `sinceMs` on. */
+  /** The newest base from which a replay meets every entry at or after `sinceMs`. */
   baseAt(sinceMs: number): HistoryBase | undefined {
     const base = this.bases.find((each, at) => {
       const next = this.bases[at + 1];
