@@ -183,7 +183,7 @@ assertLimit(HEARTBEAT_TICKS * 4 < ELECTION_TICKS_MIN, 'three heartbeats may be l
 assertLimit(APPEND_BYTES_MAX <= LOG_WINDOW_BYTES, 'the newest entry stays in memory');
 assertLimit(LOG_APPENDS_PAUSE + 32 < LOG_APPENDS_MAX, 'terms and votes still fit a full log queue');
 
-/** After this, a node of a replaced cluster counts as stopped. One that runs calls more often. */
+/** A node of a replaced cluster counts as stopped after this silence. A live one calls sooner. */
 export const OLD_NODE_SILENT_MS = 3_000;
-/** The same for a shard, which calls one address after the other, and may wait for each. */
+/** The same for an old shard, which calls each address in turn and may wait for a timeout. */
 export const OLD_SHARD_SILENT_MS = 15_000;
