@@ -1,4 +1,4 @@
-/** Compares what `status`, the dashboard and the scripts' command say with the leader's `/readyz`. */
+/** Compares the verdicts of `status`, the dashboard and `decide` with the leader's `/readyz`. */
 import { mayStop, nextToStop, shardsOf } from '../../../src/cli/status/decisions.js';
 import { healthJson, healthOf, isHealthy, verdictOf } from '../../../src/cli/status/health.js';
 import { healthJson as dashboardJson } from '../../../src/gateway/health/health-json.js';

@@ -43,7 +43,7 @@ t.test('a volume is unused only if its node waits for init', async (t) => {
 });
 
 t.test('a request to join is read back whole, and only from its own line', async (t) => {
-  const flags = `add 4 --disk ${'0f'.repeat(16)} --peer [fd00::4]:7601 --client a.b:7401 --zone z_1`;
+  const flags = `add 4 --disk ${'0f'.repeat(16)} --peer [fd00::4]:7601 --client a.b:7401 --zone z`;
   const line = JSON.stringify({ msg: `waiting to be added: holdfast member ${flags} --reason …` });
   t.equal(decide('join', `${line}\r\n{"msg":"later"}\n`), `0 ${flags}`);
   t.strictSame(lastJoinRequest(joinRequest(flags.split(' '))), flags.split(' '));
