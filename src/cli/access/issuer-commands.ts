@@ -1,7 +1,7 @@
 /** `holdfast auth issuer …`: adds, changes, removes and lists the issuers of JSON Web Tokens. */
 
 import type { IssuerTerms, ListedIssuer } from '../../client/index.js';
-import { decodeTextFile } from '../../net/tls/pem-text.js';
+import { decodeText, NotUtf8 } from '../../collections/text-file.js';
 import {
   CLUSTER_OPTIONS,
   type CommandInput,
@@ -30,8 +30,9 @@ function readKeys(input: CommandInput): Pick<IssuerTerms, 'jwks' | 'jwksUrl'> {
   }
   if (file === undefined) return { jwksUrl };
   try {
-    return { jwks: decodeTextFile(readSmallFile(file === '-' ? 0 : file)) };
+    return { jwks: decodeText(readSmallFile(file === '-' ? 0 : file)) };
   } catch (error) {
+    if (error instanceof NotUtf8) throw new OptionError('--jwks-file', `${file} ${error.message}`);
     const why = whyUnreadable(error);
     const name = file.includes('{') ? 'the file' : file;
     throw new OptionError('--jwks-file', `cannot read ${name} (${why})`);

@@ -6,7 +6,7 @@
 import fs from 'node:fs';
 import { homedir } from 'node:os';
 import path from 'node:path';
-import { decodeTextFile } from '../../net/tls/pem-text.js';
+import { decodeText, NotUtf8 } from '../../collections/text-file.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { readSmallFile, whyUnreadable } from '../../storage/small-file.js';
 import { type ConfigEntry, type ConfigNode, parseConfig } from '../serve/config-file.js';
@@ -54,17 +54,21 @@ function isBehindForeignDirectory(file: string): boolean {
   );
 }
 
+/** It stops even a command that names its endpoints, for which the file may turn TLS on. */
+export class ProfilesNotUtf8 extends OptionError {}
+
 /** Empty if there is no file. */
-function readBytes(file: string): Buffer {
+function readText(file: string): string {
   try {
-    return readSmallFile(file);
+    return decodeText(readSmallFile(file));
   } catch (error) {
+    if (error instanceof NotUtf8) throw new ProfilesNotUtf8(file, error.message);
     const { code } = error as NodeJS.ErrnoException;
     const isAbsent =
       code === 'ENOTDIR' ||
       (code === 'ENOENT' && fs.lstatSync(file, { throwIfNoEntry: false }) === undefined) ||
       (code === 'EACCES' && isBehindForeignDirectory(file));
-    if (isAbsent) return Buffer.alloc(0);
+    if (isAbsent) return '';
     const advice =
       code === 'EACCES'
         ? 'check the owner and mode of it and its directories'
@@ -82,11 +86,11 @@ function objectOf(entries: readonly ConfigEntry[]): Record<string, unknown> {
 }
 
 /** Every command reads the file, so the YAML parser is loaded only for one that needs it. */
-function parse(file: string, bytes: Buffer): { stored: unknown; isPlainJson: boolean } {
+function parse(file: string, text: string): { stored: unknown; isPlainJson: boolean } {
   try {
-    return { stored: JSON.parse(decodeTextFile(bytes).trim() || '{}'), isPlainJson: true };
+    return { stored: JSON.parse(text.trim() || '{}'), isPlainJson: true };
   } catch {
-    const entries = parseConfig(bytes, (line, reason) => {
+    const entries = parseConfig(text, (line, reason) => {
       throw new OptionError(`${file}:${line}`, `is not valid JSON or YAML: ${reason}`);
     });
     return { stored: objectOf(entries ?? []), isPlainJson: false };
@@ -104,7 +108,7 @@ function pathIfAny(environment: NodeJS.ProcessEnv): string {
 /** Without a file there are no profiles. Throws OptionError if the file as a whole is unusable. */
 export function readProfiles(environment: NodeJS.ProcessEnv = process.env): Profiles {
   const file = pathIfAny(environment);
-  const { stored, isPlainJson } = parse(file, file === '' ? Buffer.alloc(0) : readBytes(file));
+  const { stored, isPlainJson } = parse(file, file === '' ? '' : readText(file));
   const others = { ...Object(stored) };
   const take = (name: string): unknown => {
     const key = [name, ...Object.keys(others)].find(

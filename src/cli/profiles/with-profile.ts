@@ -10,7 +10,13 @@ import { OptionError } from '../../ops/terminal/option-error.js';
 import { unquoted } from '../../ops/terminal/typed-value.js';
 import { formatEndpoint } from '../../wire/client/transport.js';
 import { type Profile, readEntry } from './profile-entry.js';
-import { defaultNameOf, NO_PROFILE, profileNamed, readProfiles } from './profile-file.js';
+import {
+  defaultNameOf,
+  NO_PROFILE,
+  ProfilesNotUtf8,
+  profileNamed,
+  readProfiles,
+} from './profile-file.js';
 
 const VARIABLES: Readonly<Record<string, string>> = {
   endpoints: 'HOLDFAST_ENDPOINTS',
@@ -61,7 +67,8 @@ function defaultProfile(input: CommandInput, environment: NodeJS.ProcessEnv): [s
     }
     return [name, profileNamed(profiles, 'the default profile', name)];
   } catch (error) {
-    if (isConcerned || !(error instanceof OptionError)) throw error;
+    if (isConcerned || error instanceof ProfilesNotUtf8 || !(error instanceof OptionError))
+      throw error;
     if (namedAddresses(input, environment).length === 0) throw error;
     input.output.note(`no profile is used: ${error.message}`);
     return [];

@@ -5,6 +5,7 @@
  */
 
 import { statSync } from 'node:fs';
+import { IN_UTF16 } from '../../collections/text-file.js';
 import { TICK_MS } from '../../limits.js';
 import { checkNodeCertificate, readTlsFiles } from '../../net/tls/node-certificate.js';
 import type { OptionSpec, Output } from '../../ops/terminal/command.js';
@@ -17,7 +18,7 @@ import { demandNotReplaced } from '../../server/replaced.js';
 import { demandSafeStart } from '../../server/security/exposure.js';
 import { readSecurityRecord } from '../../server/security/security-record.js';
 import { optionWarnings, type ServeOptions } from '../../server/serve-options.js';
-import { readMasterKey } from '../../storage/encryption/key-source.js';
+import { type KeySource, readMasterKey } from '../../storage/encryption/key-source.js';
 import { parseMasterKey } from '../../storage/encryption/master-key.js';
 import { demandFitStorage } from '../../storage/unfit-storage.js';
 import { formatEndpoint } from '../../wire/client/transport.js';
@@ -86,6 +87,13 @@ async function checkStorage({ allowsUnsafeStorage, dataDirectory }: ServeOptions
   if (!allowsUnsafeStorage) demandFitStorage(dataDirectory);
 }
 
+/** A previous key may have been destroyed, so only its encoding can be a fault. */
+async function checkPreviousKey(source: KeySource): Promise<void> {
+  await readMasterKey(source).catch((error: Error) => {
+    if (error.message.includes(IN_UTF16)) throw error;
+  });
+}
+
 /** Why the node could not use its data directory, its certificates or its key file. */
 async function fileFaults(options: ServeOptions): Promise<string[]> {
   const { tlsFiles, nodeId, keySources } = options;
@@ -94,6 +102,7 @@ async function fileFaults(options: ServeOptions): Promise<string[]> {
     checkStorage(options),
     tlsFiles && readTlsFiles(tlsFiles).then((files) => checkNodeCertificate(files, nodeId)),
     keySources?.current.kind === 'file' && readMasterKey(keySources.current),
+    ...(keySources?.previous ?? []).filter(({ kind }) => kind === 'file').map(checkPreviousKey),
   ]);
   return results.flatMap((at) => (at.status === 'rejected' ? [(at.reason as Error).message] : []));
 }

@@ -2,9 +2,11 @@
  * Reads a YAML or JSON file into a tree of texts with line numbers. It knows no keys. Values stay
  * text, so that YAML's types cannot change a zone `01` or `no`.
  */
+
 import { createReadStream } from 'node:fs';
 import { createRequire } from 'node:module';
 import type { Document, LineCounter } from 'yaml';
+import { decodeText, NotUtf8 } from '../../collections/text-file.js';
 import { MIB } from '../../collections/units.js';
 
 export interface ConfigEntry {
@@ -47,13 +49,8 @@ function yaml(): typeof import('yaml') {
   return createRequire(import.meta.url)('yaml');
 }
 
-/** Windows programs save UTF-16, with or without a byte order mark. */
-function decode(bytes: Buffer): string {
-  const isLittle = (bytes[0] === 0xff && bytes[1] === 0xfe) || bytes[1] === 0;
-  const isBig = (bytes[0] === 0xfe && bytes[1] === 0xff) || bytes[0] === 0;
-  const even = bytes.subarray(0, bytes.length & ~1);
-  const text = isLittle || isBig ? (isBig ? even.swap16() : even).toString('utf16le') : `${bytes}`;
-  // Text that is copied from a web page may be indented with no-break spaces.
+/** Text that is copied from a web page may be indented with no-break spaces. */
+function withPlainSpaces(text: string): string {
   return text
     .replace(/^\ufeff+/, '')
     .replace(/\r\n?/g, '\n')
@@ -103,7 +100,7 @@ function treeOf(document: Document, lines: LineCounter, onFault: OnFault): Confi
       return { kind: 'map', line, entries };
     } else if (isScalar(node)) {
       const text = String(node.value ?? '').trim();
-      if (text.includes('\ufffd')) onFault(line, 'is not UTF-8; save the file as UTF-8');
+      if (text.includes('\ufffd')) onFault(line, 'has a damaged character; type the value again');
       return { kind: 'text', line, text: node.type === 'PLAIN' && NULL.test(text) ? '' : text };
     }
     return { kind: 'text', line, text: '' };
@@ -112,13 +109,13 @@ function treeOf(document: Document, lines: LineCounter, onFault: OnFault): Confi
 }
 
 /** The top-level entries, with any duplicates. Null after a fault, at most one for each line. */
-export function parseConfig(bytes: Buffer, report: OnFault): readonly ConfigEntry[] | null {
+export function parseConfig(saved: string, report: OnFault): readonly ConfigEntry[] | null {
   const faulty = new Set<number>();
   const onFault: OnFault = (line, reason) => {
     if (!faulty.has(line)) report(line, reason);
     faulty.add(line);
   };
-  const text = decode(bytes);
+  const text = withPlainSpaces(saved);
   const fenceAt = text.split('\n').findIndex((line) => line.startsWith('```'));
   if (fenceAt >= 0) {
     report(fenceAt + 1, 'remove the lines with ```, which are Markdown');
@@ -152,14 +149,14 @@ export async function readConfigFile(
   file: string,
   onFault: OnFault,
 ): Promise<readonly ConfigEntry[] | null> {
-  let bytes: Buffer;
+  let text: string | undefined;
   try {
-    bytes = Buffer.concat(await createReadStream(file, { end: MIB }).toArray());
+    const bytes = Buffer.concat(await createReadStream(file, { end: MIB }).toArray());
+    if (bytes.length <= MIB) text = decodeText(bytes);
+    else onFault(0, `${file} is larger than 1 MiB, so it is not a configuration file`);
   } catch (error) {
-    onFault(0, `cannot read ${file} (${(error as NodeJS.ErrnoException).code})`);
-    return null;
+    const { code, message } = error as NodeJS.ErrnoException;
+    onFault(0, error instanceof NotUtf8 ? `${file} ${message}` : `cannot read ${file} (${code})`);
   }
-  if (bytes.length <= MIB) return parseConfig(bytes, onFault);
-  onFault(0, `${file} is larger than 1 MiB, so it is not a configuration file`);
-  return null;
+  return text === undefined ? null : parseConfig(text, onFault);
 }

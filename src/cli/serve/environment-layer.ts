@@ -4,9 +4,9 @@
  */
 
 import { statSync } from 'node:fs';
+import { decodeText } from '../../collections/text-file.js';
 import { nodeIdsIn } from '../../net/tls/node-identity.js';
 import { allowsUsage, certificatesIn } from '../../net/tls/pem.js';
-import { decodeTextFile } from '../../net/tls/pem-text.js';
 import { readSmallFile } from '../../storage/small-file.js';
 import { variableOf } from '../encryption-flags.js';
 import { SERVE_FLAGS } from './flags.js';
@@ -67,7 +67,7 @@ function isClientCertificate(file: string, hasOther: boolean): boolean {
   try {
     // Reading a pipe would use it up.
     if (!statSync(file).isFile()) return false;
-    const [leaf] = certificatesIn({ label: file, text: decodeTextFile(readSmallFile(file)) });
+    const [leaf] = certificatesIn({ label: file, text: decodeText(readSmallFile(file)) });
     if (nodeIdsIn(leaf.subjectAltName).length > 0) return false;
     // One that a server could use may be meant for the node, which must not serve plain text then.
     return hasOther || !allowsUsage(leaf, 'serverAuth');

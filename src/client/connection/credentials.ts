@@ -2,6 +2,7 @@
  * The options that say how a client secures its connections and proves who it is. A token is kept
  * only inside a function, and no message quotes it.
  */
+import { IN_UTF16, UTF16_RUN } from '../../collections/text-file.js';
 import { CREDENTIAL_BYTES_MAX } from '../../limits.js';
 import { badRequest } from '../errors.js';
 import type { Credentials } from './credential-options.js';
@@ -20,6 +21,7 @@ export interface DialPlan {
 /** What is wrong with a token, as the end of a sentence; '' if nothing is. */
 export function tokenFault(token: unknown): string {
   if (typeof token !== 'string') return `is ${typeof token}, wanted a string`;
+  if (UTF16_RUN.test(token)) return IN_UTF16;
   const { length } = token.trim();
   if (length === 0) return 'is empty';
   if (length > CREDENTIAL_BYTES_MAX) return `is longer than ${CREDENTIAL_BYTES_MAX} characters`;

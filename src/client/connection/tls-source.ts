@@ -1,14 +1,10 @@
 /** Checks the option `tls`, and turns it into the TLS settings of each new connection. */
+
 import { createSecureContext } from 'node:tls';
 import { isDeepStrictEqual, types } from 'node:util';
+import { decodeText } from '../../collections/text-file.js';
 import { type DialTls, TLS_VERSION_MIN } from '../../net/dial.js';
-import {
-  certificateOf,
-  decodeTextFile,
-  normalizePem,
-  pemBlocksIn,
-  trustedCas,
-} from '../../net/tls/pem-text.js';
+import { certificateOf, normalizePem, pemBlocksIn, trustedCas } from '../../net/tls/pem-text.js';
 import { checkOptions } from '../arguments.js';
 import { badRequest } from '../errors.js';
 import type { Credentials, TlsOptions } from './credential-options.js';
@@ -25,11 +21,16 @@ function pemOf(name: string, value: unknown): string {
   if (name === 'ca' && Array.isArray(value)) {
     return value.map((each, at) => pemOf(`ca[${at}]`, each)).join('');
   }
-  const text = types.isUint8Array(value) ? decodeTextFile(value) : value;
-  if (typeof text !== 'string') {
+  const bytes = typeof value === 'string' ? Buffer.from(value) : value;
+  if (!types.isUint8Array(bytes)) {
     throw badRequest('tls', `tls.${name} must be one string or Uint8Array with PEM text`);
   }
-  const pem = normalizePem(text);
+  let pem: string;
+  try {
+    pem = normalizePem(decodeText(bytes));
+  } catch (error) {
+    throw badRequest('tls', `tls.${name} must be PEM, but ${(error as Error).message}`);
+  }
   if (pem !== '') return pem;
   throw badRequest('tls', `tls.${name} is not PEM; give the contents of the file, not its path`);
 }

@@ -17,10 +17,10 @@ import {
   certificatesIn,
   checkKeyPair,
   type PemFile,
+  pemOf,
   unreadable,
-  wholePemOf,
 } from './pem.js';
-import { decodeTextFile, expiryMsOf, normalizePem, trustedCas } from './pem-text.js';
+import { expiryMsOf, trustedCas } from './pem-text.js';
 import { readRevocations, revocationPem } from './revocation.js';
 import { distrustOf, keyIdOf, summaryOf, type Trust } from './trust.js';
 
@@ -71,36 +71,28 @@ export function serverOptionsOf(pem: TlsParts<string>): tls.TlsOptions {
 
 const lastRead = new Map<string, { readonly bytes: Buffer; readonly text: string }>();
 
-function pemOf(bytes: Buffer): string {
-  return normalizePem(decodeTextFile(bytes));
-}
-
 /** Rejects with BadCertificate. */
 export async function readTlsFiles(paths: TlsParts<string>): Promise<TlsParts<PemFile>> {
-  const read = async (
-    flag: string,
-    file: string,
-    toPem: typeof wholePemOf = pemOf,
-  ): Promise<PemFile> => {
+  const read = async (flag: string, file: string, toPem = pemOf): Promise<PemFile> => {
     const label = `--tls-${flag} ${file}`;
     try {
       const bytes = await readSmallFileAsync(file);
       // The files are read every second, and a revocation list can have megabytes.
       const known = lastRead.get(label);
-      const text = known?.bytes.equals(bytes) ? known.text : toPem(bytes, label);
+      const text = known?.bytes.equals(bytes) ? known.text : toPem(bytes);
       lastRead.set(label, { bytes, text });
       return { label, text };
     } catch (error) {
-      throw error instanceof BadCertificate ? error : unreadable(label, error);
+      throw unreadable(label, error);
     }
   };
-  const readAll = (flag: string, toPem: typeof wholePemOf, files: readonly string[] = []) =>
+  const readAll = (flag: string, toPem: typeof pemOf, files: readonly string[] = []) =>
     Promise.all(files.map((file) => read(flag, file, toPem)));
   return {
     cert: await read('cert', paths.cert),
     key: await read('key', paths.key),
     ca: await read('ca', paths.ca),
-    clientCas: await readAll('client-ca', wholePemOf, paths.clientCas),
+    clientCas: await readAll('client-ca', pemOf, paths.clientCas),
     crls: await readAll('crl', revocationPem, paths.crls),
   };
 }

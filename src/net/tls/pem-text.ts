@@ -10,11 +10,6 @@ const WHOLE_BLOCK = /^-----BEGIN ([A-Z\d ]+)-----([A-Za-z\d+/=\s]*)-----END \1--
 /** OpenSSL's X509_CERT_AUX in DER: trusted for serverAuth and clientAuth. */
 const TRUSTED_FOR_TLS = Buffer.from('3016301406082b0601050507030106082b06010505070302', 'hex');
 
-/** Windows PowerShell redirects output as UTF-16. */
-export function decodeTextFile(bytes: Uint8Array): string {
-  return Buffer.from(bytes).toString(bytes[0] === 0xff && bytes[1] === 0xfe ? 'utf16le' : 'utf8');
-}
-
 function blockOf(label: string, base64: string): string {
   const lines = base64.replace(/\s/g, '').replace(/.{1,64}/g, '$&\n');
   return `-----BEGIN ${label}-----\n${lines}-----END ${label}-----\n`;

@@ -1,8 +1,9 @@
 /** Reads certificates and keys from PEM files. Each error names the file and the cause. */
 
 import { createPrivateKey, type KeyObject, type X509Certificate } from 'node:crypto';
+import { decodeText, NotUtf8 } from '../../collections/text-file.js';
 import { whyUnreadable } from '../../storage/small-file.js';
-import { certificateOf, decodeTextFile, normalizePem, pemBlocksIn } from './pem-text.js';
+import { certificateOf, normalizePem, pemBlocksIn } from './pem-text.js';
 
 /** A certificate, key or CA that cannot be used. */
 export class BadCertificate extends Error {
@@ -25,18 +26,14 @@ export function allowsUsage(certificate: X509Certificate, usage: keyof typeof US
 }
 
 export function unreadable(label: string, error: unknown): BadCertificate {
-  return new BadCertificate(`${label} cannot be read (${whyUnreadable(error)})`);
+  return error instanceof NotUtf8
+    ? new BadCertificate(`${label} must be PEM, but ${error.message}`)
+    : new BadCertificate(`${label} cannot be read (${whyUnreadable(error)})`);
 }
 
-/** Throws BadCertificate if a part of the file has another encoding, and so would be skipped. */
-export function wholePemOf(bytes: Buffer, label: string): string {
-  const text = decodeTextFile(bytes);
-  // Other bytes become control characters in UTF-8, and long runs beyond ASCII in UTF-16.
-  const foreign = bytes[0] === 0xff ? /\P{ASCII}{12}/u : /[^\P{Cc}\t\n\r]/u;
-  if (!foreign.test(text)) return normalizePem(text);
-  throw new BadCertificate(
-    `${label} is not all PEM in one encoding; repeat the flag for each file`,
-  );
+/** Throws NotUtf8, also for a part in DER or UTF-16, which OpenSSL would skip. */
+export function pemOf(bytes: Buffer): string {
+  return normalizePem(decodeText(bytes));
 }
 
 /** Every certificate in the file, at least one. Throws BadCertificate. */

@@ -1,7 +1,7 @@
 /** The credentials of an HTTP sink: those in its URL, and headers from a file. None is quoted. */
 
 import { statSync } from 'node:fs';
-import { decodeTextFile } from '../../net/tls/pem-text.js';
+import { decodeText, NotUtf8 } from '../../collections/text-file.js';
 import { readSmallFile, whyUnreadable } from '../../storage/small-file.js';
 import { OptionError } from '../terminal/option-error.js';
 
@@ -29,10 +29,10 @@ export function splitCredentials(target: string): { url: string; headers: SinkHe
 function readHeaders(file: string): SinkHeaders {
   let text: string;
   try {
-    text = decodeTextFile(readSmallFile(file));
+    text = decodeText(readSmallFile(file));
   } catch (error) {
-    const why = whyUnreadable(error);
-    throw new OptionError(OPTION, `cannot read the file (${why})`);
+    if (error instanceof NotUtf8) throw new OptionError(OPTION, `${file} ${error.message}`);
+    throw new OptionError(OPTION, `cannot read the file (${whyUnreadable(error)})`);
   }
   const entries = text.split('\n').flatMap((line, at) => {
     if (/^\s*(#|$)/.test(line)) return [];

@@ -10,10 +10,10 @@ import {
   certificatesIn,
   checkKeyPair,
   type PemFile,
+  pemOf,
   privateKeyIn,
   unreadable,
 } from '../../net/tls/pem.js';
-import { decodeTextFile, normalizePem } from '../../net/tls/pem-text.js';
 import { firstMissing, giveTo, type Owner, ownerFor } from '../../storage/ownership.js';
 import { replaceFile } from '../../storage/replace-file.js';
 import { readSmallFile } from '../../storage/small-file.js';
@@ -51,7 +51,7 @@ export function tlsArguments(directory: string, nodeId: number): string[] {
 
 function readFile(label: string): PemFile {
   try {
-    return { label, text: normalizePem(decodeTextFile(readSmallFile(label))) };
+    return { label, text: pemOf(readSmallFile(label)) };
   } catch (error) {
     throw unreadable(label, error);
   }

@@ -6,6 +6,7 @@
 import { statSync } from 'node:fs';
 import { tokenBytes, tokenFault } from '../../client/connection/credentials.js';
 import type { TlsTexts } from '../../client/connection/tls-source.js';
+import { decodeText, NotUtf8 } from '../../collections/text-file.js';
 import type { PeerCredentials } from '../../net/peers/node-socket.js';
 import {
   BadCertificate,
@@ -14,7 +15,7 @@ import {
   matchKeyPair,
   type PemFile,
 } from '../../net/tls/pem.js';
-import { decodeTextFile, normalizePem } from '../../net/tls/pem-text.js';
+import { normalizePem } from '../../net/tls/pem-text.js';
 import { readSmallFile, whyUnreadable } from '../../storage/small-file.js';
 import type { CommandInput } from '../terminal/command.js';
 import { OptionError } from '../terminal/option-error.js';
@@ -46,8 +47,9 @@ function readText(option: string, file: string, isPathShown: boolean): string {
   try {
     const bytes = piped.get(file) ?? readSmallFile(file);
     if (!statSync(file).isFile()) piped.set(file, bytes);
-    return decodeTextFile(bytes);
+    return decodeText(bytes);
   } catch (error) {
+    if (error instanceof NotUtf8) throw new OptionError(option, `${file} ${error.message}`);
     const why = whyUnreadable(error);
     throw new OptionError(option, `cannot read ${isPathShown ? file : 'the file'} (${why})`);
   }

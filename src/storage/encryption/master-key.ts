@@ -4,6 +4,7 @@ import { hkdfSync, randomBytes } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import { hexOf } from '../../collections/bytes.js';
+import { decodeText, IN_UTF16 } from '../../collections/text-file.js';
 import { counted } from '../../views/explain/words.js';
 import { createBeside } from '../ownership.js';
 import { syncDirectory } from '../sync-directory.js';
@@ -34,14 +35,14 @@ function isPrintable(byte: number): boolean {
   return (byte >= 0x20 && byte < 0x7f) || byte === 0x09 || byte === 0x0a || byte === 0x0d;
 }
 
-/** Windows PowerShell redirects into UTF-16. White space includes the byte order mark. */
-function textOf(saved: Buffer): string {
-  const isUtf16 = saved[0] === 0xff && saved[1] === 0xfe;
-  return saved.toString(isUtf16 ? 'utf16le' : 'utf8').replace(/\s/g, '');
-}
-
 function decode(saved: Buffer): Buffer | string {
-  const text = textOf(saved);
+  let text: string;
+  try {
+    text = decodeText(saved).replace(/\s/g, '');
+  } catch (error) {
+    if ((error as Error).message === IN_UTF16) return IN_UTF16;
+    return saved.length === KEY_BYTES ? saved : `has ${saved.length} bytes that are not text`;
+  }
   if (text === '') return 'is empty';
   const hex = /^(?:0x)?([0-9a-f]+)$/i.exec(text)?.[1];
   if (hex !== undefined) {

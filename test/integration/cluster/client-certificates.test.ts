@@ -156,15 +156,12 @@ t.test('a list that is empty, cut off or forged is refused', async (t) => {
   };
   const good = openssl.revocations(own, []);
   t.strictSame((await load(good.replaceAll('\n', '\r\n'))).warnings, []);
-  const forms = [
-    Buffer.from(good),
-    Buffer.from(good.replace(/-----.*/g, ''), 'base64'),
-    Buffer.from(`\ufeff${good}`, 'utf16le'),
-  ];
+  const forms = [Buffer.from(good), Buffer.from(good.replace(/-----.*/g, ''), 'base64')];
+  await t.rejects(load(Buffer.from(`\ufeff${good}`, 'utf16le')), /is UTF-16/);
   for (const first of forms) {
     for (const second of forms) {
       const loading = load(Buffer.concat([first, second]));
-      await (first === second ? t.resolves(loading) : t.rejects(loading, /one encoding|damaged/));
+      await (first === second ? t.resolves(loading) : t.rejects(loading, /not UTF-8|damaged/));
     }
   }
   await t.rejects(load(''), /contains no revocation list/);

@@ -7,7 +7,6 @@ import { matchExactly } from '../../repo/match-exactly.js';
 const PLAIN = 'data: /srv/d\npeers:\n  1: a\n  2: b\n';
 const FORMS: Readonly<Record<string, string | Buffer>> = {
   'Windows line ends': PLAIN.replaceAll('\n', '\r\n'),
-  'UTF-16': Buffer.from(`\ufeff${PLAIN}`, 'utf16le'),
   'JSON with a comment': '// ours\n{"data": "/srv/d/", "peers": {"2": "b", "1": "a:7601"}}',
   'a list without ids': 'data_dir: /srv/d # the disk\npeers: [a, b]',
   'one text': '  DATA: >-\n    /srv/d\n  peers: 1=a, 2=b',
@@ -41,6 +40,7 @@ t.test('clients and http replace the default addresses', async (t) => {
 for (const [name, text, err] of [
   ['a home directory', PLAIN.replace('/srv', '~'), /data: depends on the node’s user/],
   ['a line break in its path', PLAIN.replace('/srv/d', '"/srv\\n/d"'), /control character/],
+  ['UTF-16', Buffer.from(`\ufeff${PLAIN}`, 'utf16le'), /holdfast.yaml is UTF-16/],
   ['no data', 'peers: a', /--data: is required/],
   ['no peers', 'data: /srv/d', /peers: is required/],
   ['a malformed peer', 'data: /srv/d\npeers: "1=a:b"', /holdfast.yaml:2: peers/],

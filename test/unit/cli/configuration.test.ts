@@ -9,6 +9,7 @@ import { SERVE_FLAGS } from '../../../src/cli/serve/flags.js';
 import { issueInto } from '../../../src/ops/certificates/certificate-directory.js';
 import { formatEndpoint } from '../../../src/wire/client/transport.js';
 import { runInProcess } from '../../cluster/harness/cli-in-process.js';
+import { inUtf16 } from '../../repo/in-utf16.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 
 const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'holdfast-configuration-'));
@@ -63,13 +64,12 @@ t.test('every spelling of a file gives the options of the same flags', async (t)
   const json = `// note\n{\n\t"data": "/data", /* it's "x" */ "historyMib": 1e+03, "zone": "01",
     "peers": {"1": "db-1:7601", "2": "db-2"}, // two\n\t"redactNames": "TRUE", "httpPrefix": null,
     "httpNames": ["a.example", "b.example",], "settings": {"lease_ttl_ms_least": "100"},\n}`;
-  const utf16 = Buffer.from(`\ufeff${PLAIN}`, 'utf16le');
   const peers = (text: string): string => PLAIN.replace(/peers: .*/, `peers:${text}`);
   const files = [
-    ...[PLAIN, json, utf16, Buffer.from(utf16).swap16(), utf16.subarray(2)],
+    ...[PLAIN, json],
     `\ufeff${PLAIN.replaceAll('\n', '  \r\n')}`,
     PLAIN.replaceAll('\n', '\r').replaceAll(': ', ':\u00a0'),
-    Buffer.from(`# caf\xe9\n---\n${PLAIN}log-level:\nhttp-prefix: ~\ntls:\n---\n`, 'latin1'),
+    `# café \ufffd\n---\n${PLAIN}log-level:\nhttp-prefix: ~\ntls:\n---\n`,
     PLAIN.replace('history-mib: 1000', 'HISTORY_MIB: "1000" # MiB').replace('true', 'yes'),
     PLAIN.replace('history-mib: 1000', 'history:\n  mib: 1_000').replace('data', 'data-dir'),
     PLAIN.replace(/\[.*\]/, 'a.example, b.example').replace(/\{.*\}/, '[leaseTtlMsLeast=100]'),
@@ -160,7 +160,9 @@ t.test('a file that is not understood is refused with its line', async (t) => {
     ['data: $HOME/d', /^h.yaml:1: data: variables are not expanded/],
     ['data: !env DATA', /^h.yaml:1: .*remove the tag/],
     ['data: &a [*a]', /^h.yaml:1: the value is nested too deeply/],
-    [Buffer.from('data: caf\xe9', 'latin1'), /^h.yaml:1: is not UTF-8/],
+    [Buffer.from('\ndata: caf\xe9', 'latin1'), /h.yaml is not UTF-8 in line 2/],
+    ['data: caf\ufffd', /^h.yaml:1: has a damaged character/],
+    ...inUtf16(PLAIN).map((file): [Buffer, RegExp] => [file, /h.yaml is UTF-16.*iconv/]),
     ['data: d\nencryption-key-file: ""', /^h.yaml:2: encryption-key-file: is empty/],
   ];
   for (const [file, message] of cases) t.match((await problemsOf({ file }))[0], message, `${file}`);

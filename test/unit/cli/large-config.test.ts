@@ -6,7 +6,7 @@ const BYTES = 1_000_000;
 
 function faultsOf(text: string): string[] {
   const faults: string[] = [];
-  parseConfig(Buffer.from(text), (_, reason) => faults.push(reason));
+  parseConfig(text, (_, reason) => faults.push(reason));
   return faults;
 }
 
@@ -27,6 +27,6 @@ t.test('too many values get one fault, which says so', async (t) => {
 
 t.test('an alias has the value of the last anchor before it', async (t) => {
   const text = 'a: &x one\nb: &y [*x]\nc: &x two\nd: [*x, *y]';
-  const value = parseConfig(Buffer.from(text), (_, reason) => t.fail(reason))?.at(-1)?.value;
+  const value = parseConfig(text, (_, reason) => t.fail(reason))?.at(-1)?.value;
   t.strictSame(JSON.stringify(value).match(/one|two/g), ['two', 'one']);
 });

@@ -10,6 +10,7 @@ import { withProfile } from '../../../src/cli/profiles/with-profile.js';
 import type { CommandInput } from '../../../src/ops/terminal/command.js';
 import { tryKernelLock } from '../../../src/storage/log/kernel-lock.js';
 import { runInProcess } from '../../cluster/harness/cli-in-process.js';
+import { inUtf16 } from '../../repo/in-utf16.js';
 
 const home = fs.mkdtempSync(path.join(os.tmpdir(), 'holdfast-profiles-'));
 const directory = path.join(home, 'holdfast');
@@ -45,8 +46,7 @@ t.test('every usual spelling gives the same profile, with paths from the file', 
   const json = '{"current":"p","profiles":{"p":{"endpoints":"a:1,b:1","tls-ca":"ca.crt"}}}';
   const spellings = [
     json,
-    Buffer.from(json, 'utf16le'),
-    Buffer.from(`\ufeff${json}`, 'utf16le').swap16(),
+    `\ufeff${json}`,
     `// mine\r\n${json.replace('}}}', ',},/* end */},}')}`,
     json.replace('"a:1,b:1"', '["a:1","b:1"]').replace('tls-ca', 'tlsCa'),
     json.replace('current', 'Current').replace('"tls-ca"', '"timeout":null,"--tls-ca"'),
@@ -58,6 +58,13 @@ t.test('every usual spelling gives the same profile, with paths from the file', 
   }
   t.match((await run('profile set q --endpoints q:1')).err, /now plain JSON/);
   t.strictSame(used(), ['a:1,b:1', path.join(directory, 'ca.crt')]);
+});
+
+t.test('a file in UTF-16 stops every command, so none connects without its TLS', async (t) => {
+  for (const saved of inUtf16('{"current":"p","profiles":{"p":{"tls-ca":"ca.crt"}}}')) {
+    fs.writeFileSync(FILE, saved);
+    for (const flags of [{}, { endpoints: 'a:1' }]) t.throws(() => used(flags), /json: is UTF-16/);
+  }
 });
 
 t.test('a mistake stops only the commands that it concerns, and is kept', async (t) => {

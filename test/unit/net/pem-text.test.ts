@@ -1,11 +1,13 @@
 /** PEM text as it arrives from other tools, and the check of a node's address. */
 import { X509Certificate } from 'node:crypto';
+import { writeFileSync } from 'node:fs';
 import tls from 'node:tls';
 import t from 'tap';
 import { checkHostName } from '../../../src/net/dial.js';
 import { checkNodeCertificate, readTlsFiles } from '../../../src/net/tls/node-certificate.js';
-import { decodeTextFile, normalizePem } from '../../../src/net/tls/pem-text.js';
+import { normalizePem } from '../../../src/net/tls/pem-text.js';
 import { TestCa, writePem } from '../../cluster/harness/tls.js';
+import { inUtf16 } from '../../repo/in-utf16.js';
 
 const [other, ca] = [await TestCa.create(), await TestCa.create()];
 const good = { ...(await ca.node(1, undefined, ['::1'])), ca: other.pair.cert + ca.pair.cert };
@@ -17,6 +19,7 @@ const VARIANTS: Record<string, (text: string) => string> = {
   indentation: (text) => text.replace(/^/gm, '    '),
   'one line': (text) => text.replaceAll('\n', ' '),
   'a byte order mark and CRLF': (text) => `\ufeff${text.replaceAll('\n', '\r\n')}`,
+  'a zero byte at the end': (text) => `${text}\0`,
   'text between blocks': (text) => text.replaceAll('-----BEGIN', 'subject=CN = a\n$&'),
 };
 
@@ -28,8 +31,22 @@ for (const [name, change] of Object.entries(VARIANTS)) {
   });
 }
 
-t.test('UTF-16 is decoded', async (t) => {
-  t.equal(normalizePem(decodeTextFile(Buffer.from(`\ufeff${good.ca}`, 'utf16le'))), good.ca);
+t.test('a file that is not all UTF-8 is refused, so no certificate is skipped', async (t) => {
+  const paths = writePem(t.testdir(), good);
+  const read = (...parts: Buffer[]) => {
+    writeFileSync(paths.ca, Buffer.concat(parts));
+    return readTlsFiles(paths);
+  };
+  const first = Buffer.from(other.pair.cert);
+  for (const saved of inUtf16(ca.pair.cert)) {
+    await t.rejects(read(saved), /--tls-ca \S+ must be PEM, but is UTF-16/);
+    await t.rejects(read(first, saved), /is UTF-16/);
+  }
+  await t.rejects(
+    read(first, new X509Certificate(ca.pair.cert).raw),
+    /must be PEM, but is not UTF-8/,
+  );
+  await t.rejects(read(Buffer.from('# B\xfcro\n', 'latin1'), first), /not UTF-8 in line 1/);
 });
 
 t.test('a CA that is commented out stays untrusted', async (t) => {

@@ -36,7 +36,7 @@ function certificateOf(name: Buffer): X509Certificate {
 async function verdictOf(caName: Buffer, listName: Buffer, key = keys.privateKey) {
   const ca = certificateOf(caName);
   const list = signed(key, ED25519, listName, TIME, der(0x30, der(0x30, SERIAL, TIME)));
-  const file = { label: 'a.crl', text: revocationPem(list, 'a.crl') };
+  const file = { label: 'a.crl', text: revocationPem(list) };
   const { ids, warnings } = await readRevocations([file], [ca]);
   return { isRevoked: ids.has(revocationIdOf(ca)), warnings };
 }

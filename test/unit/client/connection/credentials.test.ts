@@ -8,6 +8,7 @@ import { inspect } from 'node:util';
 import t, { type Test } from 'tap';
 import { CREDENTIAL_PATIENCE_MS } from '../../../../src/client/bounds.js';
 import { connectWith } from '../../../../src/client/connect.js';
+import { checkCredentials } from '../../../../src/client/connection/credentials.js';
 import { dialWith } from '../../../../src/client/connection/tcp.js';
 import { connect } from '../../../../src/client/index.js';
 import { SystemClock } from '../../../../src/client/time/clock.js';
@@ -20,6 +21,7 @@ import { OutBuffer } from '../../../../src/wire/msgpack/out-buffer.js';
 import { reservePorts } from '../../../cluster/harness/ports.js';
 import { type Pem, TestCa } from '../../../cluster/harness/tls.js';
 import { waitFor } from '../../../cluster/harness/wait-for.js';
+import { inUtf16 } from '../../../repo/in-utf16.js';
 import { matchExactly } from '../../../repo/match-exactly.js';
 
 const TOKEN = 'the-secret-token';
@@ -136,7 +138,7 @@ t.test('a function tls that fails opens no connection, and its error is not quot
   t.strictSame(hellos, []);
 });
 
-t.test('a token file may come from any editor, and a wrong path is not shown', async (t) => {
+t.test('a token file is UTF-8, and a wrong path is not shown', async (t) => {
   const text = `\ufeff${TOKEN}\r\n`;
   const directory = t.testdir({ utf8: text, utf16: Buffer.from(text, 'utf16le'), empty: '\n' });
   const read = (name: string) => {
@@ -146,7 +148,14 @@ t.test('a token file may come from any editor, and a wrong path is not shown', a
     };
     return readCredentials(flags, { HOLDFAST_AUTH_TOKEN: 'other' });
   };
-  for (const name of ['utf8', 'utf16']) t.equal(read(name).authToken?.(), TOKEN);
+  t.equal(read('utf8').authToken?.(), TOKEN);
+  t.throws(() => read('utf16'), /utf16 is UTF-16/);
+  for (const saved of inUtf16(text)) {
+    t.throws(() => checkCredentials({ authToken: `${saved}` }), /authToken is UTF-16/);
+    for (const ca of [saved, `${saved}`]) {
+      t.throws(() => checkCredentials({ tls: { ca } }), /tls.ca .* is UTF-16/);
+    }
+  }
   t.notMatch(inspect(read('utf8')), TOKEN);
   t.throws(() => read('empty'), /the token is empty/);
   t.throws(() => read(TOKEN), { message: /^--auth-token-file: cannot read the file \(ENOENT\)$/ });

@@ -6,6 +6,7 @@ import t from 'tap';
 import { readMasterKey, readMasterKeys } from '../../../../src/storage/encryption/key-source.js';
 import { parseMasterKey } from '../../../../src/storage/encryption/master-key.js';
 import { runInProcess } from '../../../cluster/harness/cli-in-process.js';
+import { inUtf16 } from '../../../repo/in-utf16.js';
 import { matchExactly } from '../../../repo/match-exactly.js';
 
 const HEX = 'fb9e1c57a0d3f4be62810c7dd94a35e8b7ff2096c1437e5a08ab6d3219f0c4e5';
@@ -22,13 +23,34 @@ t.test('a key is accepted however it was saved', async (t) => {
     `${HEX.slice(0, 60)}\n${HEX.slice(60)}\n`,
     ` ${SECRET.toString('base64')}\r\n\r\n`,
     SECRET.toString('base64url'),
-    Buffer.from(`\ufeff${HEX}\r\n`, 'utf16le'),
     SECRET,
   ];
   for (const saved of spellings) {
     const key = parseMasterKey(Buffer.from(saved));
     t.equal(typeof key === 'string' ? key : Buffer.from(key.secret).toString('hex'), HEX);
   }
+});
+
+t.test('a raw key may begin like UTF-16, but text in UTF-16 is no raw key', async (t) => {
+  const raw = Buffer.concat([Buffer.from('fffe4100', 'hex'), SECRET.subarray(4)]);
+  t.match(parseMasterKey(raw), { secret: new Uint8Array(raw) });
+  // The short texts fill 32 bytes, with and without the mark.
+  for (const saved of [HEX, 'Zq8!kD3#pW6x-Tb', 'Zq8!kD3#pW6x-Tb1'].flatMap(inUtf16)) {
+    t.match(parseMasterKey(saved), /^is UTF-16/);
+  }
+});
+
+t.test('serve --check finds a current or previous key in UTF-16', async (t) => {
+  const directory = t.testdir({ good: HEX, wide: Buffer.from(`\ufeff${HEX}`, 'utf16le') });
+  const check = (current: string, previous: string) =>
+    runInProcess([
+      ...['serve', '--check', '--unsafe-storage', `--data=${directory}/data`],
+      `--encryption-key-file=${directory}/${current}`,
+      `--previous-encryption-key-file=${directory}/${previous}`,
+    ]);
+  matchExactly(t, await check('wide', 'good'), { status: 78, err: /wide is UTF-16/ });
+  matchExactly(t, await check('good', 'wide'), { status: 78, err: /wide is UTF-16/ });
+  t.equal((await check('good', 'destroyed')).status, 0);
 });
 
 t.test('a malformed or weak key is refused with the reason', async (t) => {
