@@ -14,6 +14,8 @@ import { type Box, layOut, type Point } from './layout.js';
 
 /** Lengths in pixels. The margin leaves room for the outlines of the boxes. */
 const [ARROW, MARGIN, TEXT_PADDING] = [7, 2, 8];
+/** A drawing that is wider than the page shrinks to this scale at most, and then scrolls. */
+const SCALE_MIN = 0.6;
 
 interface Label {
   readonly name: string;
@@ -124,6 +126,7 @@ export function Drawing(shown: { group: Group; clients: ClientNames; pageWidth: 
   const [pointedAt, setPointedAt] = useState<number | null>(null);
   const layout = useMemo(() => layOut(group, pageWidth - 2 * MARGIN), [group, pageWidth]);
   const [width, height] = [layout.width + 2 * MARGIN, layout.height + 2 * MARGIN];
+  const scale = Math.min(1, Math.max(SCALE_MIN, pageWidth / width));
   const labels = nodes.map((node) => labelOf(node, clients));
   const onCycle = new Set(edges.flatMap(({ from, isOnCycle }) => (isOnCycle ? from : [])));
   const isFaded = ({ from, to }: Edge): boolean =>
@@ -131,7 +134,8 @@ export function Drawing(shown: { group: Group; clients: ClientNames; pageWidth: 
   return html`<figure>
     <figcaption><${Caption} group=${group} /></figcaption>
     <div class="drawing">
-      <svg width=${width} height=${height} viewBox="${-MARGIN} ${-MARGIN} ${width} ${height}"
+      <svg width=${width * scale} height=${height * scale}
+        viewBox="${layout.x - MARGIN} ${layout.y - MARGIN} ${width} ${height}"
         role="group" aria-label="Who waits for whom">
         ${edges.map(
           (edge, at) => html`<${Arrow} edge=${edge} labels=${labels} isFaded=${isFaded(edge)}
