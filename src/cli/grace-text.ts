@@ -1,6 +1,7 @@
 /** Describes the grace period after a restore, in the same words for every command. */
-import { formatDuration } from '../ops/terminal/duration.js';
+
 import { toggle } from '../ops/terminal/flag-rows.js';
+import { formatDuration } from '../views/format.js';
 
 export const TRUST_ESTIMATE = toggle(
   'trust-estimate',

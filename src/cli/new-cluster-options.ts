@@ -5,12 +5,13 @@ import { peerCredentialsOf, readCredentials } from '../ops/cluster/credentials.j
 import { BASE_PORT_DEFAULT, localNodes } from '../ops/local-cluster/layout.js';
 import type { NewCluster } from '../ops/recovery/new-cluster.js';
 import { type CommandInput, CREDENTIAL_OPTIONS, type OptionSpec } from '../ops/terminal/command.js';
-import { formatDuration, parseDuration } from '../ops/terminal/duration.js';
+import { parseDuration } from '../ops/terminal/duration.js';
 import { anyText, DIR, optional, TIME, toggle } from '../ops/terminal/flag-rows.js';
 import { parseWhole } from '../ops/terminal/flag-values.js';
 import { OptionError } from '../ops/terminal/option-error.js';
 import type { MemberAddress } from '../server/serve-options.js';
 import type { BackupMember } from '../storage/backup/backup-record.js';
+import { formatDuration } from '../views/format.js';
 import { holdfastCommand } from '../views/shell-quote.js';
 import { formatEndpoint } from '../wire/client/transport.js';
 import { parseMembers } from './serve/node-addresses.js';

@@ -1,9 +1,9 @@
 /** Describes how a lock is used: its mode, holders, permits and delay, as text and as JSON. */
 
 import type { LockSummary } from '../client/row-views.js';
-import { formatDuration } from '../ops/terminal/duration.js';
 import { LISTED_LOCK } from '../schema/rows/lock-rows.js';
 import type { Json } from '../views/event-json.js';
+import { formatDuration } from '../views/format.js';
 import type { OptionsJson } from '../views/json-types.js';
 import { optionsText } from '../views/options-text.js';
 import { viewJson } from '../views/row-json.js';

@@ -1,7 +1,7 @@
 /** Follows the health of the cluster, and relates cluster time to the time of day. */
 import { useRef } from 'preact/hooks';
+import { formatDuration } from '../views/format.js';
 import { printable } from '../views/shell-quote.js';
-import { formatDuration } from './format.js';
 import { html } from './markup.js';
 import { read } from './node.js';
 import { type Polled, usePolled } from './poll.js';

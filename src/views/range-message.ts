@@ -8,7 +8,7 @@
 import { Commands } from '../schema/commands.js';
 import type { FieldRow, Range } from '../schema/define.js';
 import { defaultSettings, type Settings } from '../schema/settings.js';
-import { counted } from './explain/words.js';
+import { counted } from './format.js';
 
 function describe({ name }: FieldRow, [least, greatest]: Range): string {
   const unit = name.endsWith('_ms') ? ' (milliseconds)' : '';

@@ -8,7 +8,8 @@ import { readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { connect, isHoldfastError } from '../../src/client/index.js';
 import { METADATA_BYTES_MAX, NAME_BYTES_MAX } from '../../src/limits.js';
-import { bytesOf, formatSize } from '../../src/ops/terminal/size.js';
+import { bytesOf } from '../../src/ops/terminal/size.js';
+import { formatSize } from '../../src/views/format.js';
 import { runInProcess } from '../cluster/harness/cli-in-process.js';
 import { Cluster } from '../cluster/harness/cluster.js';
 

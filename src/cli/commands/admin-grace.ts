@@ -5,8 +5,9 @@ import {
   type CommandInput,
   type CommandSpec,
 } from '../../ops/terminal/command.js';
-import { formatDuration, parseDuration } from '../../ops/terminal/duration.js';
+import { parseDuration } from '../../ops/terminal/duration.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
+import { formatDuration } from '../../views/format.js';
 import { ADMIN_OPTIONS, atLeader } from './admin.js';
 
 const RISK =

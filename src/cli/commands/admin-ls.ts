@@ -17,13 +17,13 @@ import {
   type CommandInput,
   type CommandSpec,
 } from '../../ops/terminal/command.js';
-import { formatDuration } from '../../ops/terminal/duration.js';
 import { withAdvice } from '../../ops/terminal/error-hints.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { formatTable } from '../../ops/terminal/output.js';
 import { liveShards, type ShardRecord, shardName } from '../../schema/shards/layout.js';
 import type { Json } from '../../views/event-json.js';
+import { formatDuration } from '../../views/format.js';
 import { inventoryRowsOf } from '../../views/inventory-json.js';
 import { prefixText } from '../../views/prefix-text.js';
 import {

@@ -20,12 +20,12 @@ import {
   type CommandSpec,
   type OptionSpec,
 } from '../../ops/terminal/command.js';
-import { formatDuration } from '../../ops/terminal/duration.js';
 import { reworded } from '../../ops/terminal/error-hints.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { anyText, optional, toggle } from '../../ops/terminal/flag-rows.js';
 import { parseWhole } from '../../ops/terminal/flag-values.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
+import { formatDuration } from '../../views/format.js';
 import { prefixText } from '../../views/prefix-text.js';
 import { holdfastCommand, PLACEHOLDER } from '../../views/shell-quote.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';

@@ -22,7 +22,7 @@ import { callerText } from '../../views/claimant-text.js';
 import type { Json } from '../../views/event-json.js';
 import { isUnavailable } from '../../views/explain/question.js';
 import { type ExplainTarget, explainSteps } from '../../views/explain/search.js';
-import { capitalized } from '../../views/explain/words.js';
+import { capitalized } from '../../views/format.js';
 import type { EventJson } from '../../views/json-types.js';
 import { optionsText } from '../../views/options-text.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';

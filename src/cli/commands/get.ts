@@ -13,7 +13,6 @@ import {
   type CommandSpec,
   type OptionSpec,
 } from '../../ops/terminal/command.js';
-import { formatDuration } from '../../ops/terminal/duration.js';
 import { explainField } from '../../ops/terminal/error-hints.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { printList } from '../../ops/terminal/long-list.js';
@@ -21,6 +20,7 @@ import { OPTIONS } from '../../schema/rows/lease-options.js';
 import { LOCK_ROW, RULE_ROW } from '../../schema/rows/lock-rows.js';
 import { callerText } from '../../views/claimant-text.js';
 import type { Json } from '../../views/event-json.js';
+import { formatDuration } from '../../views/format.js';
 import { prefixText } from '../../views/prefix-text.js';
 import { viewJson } from '../../views/row-json.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';

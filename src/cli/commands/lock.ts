@@ -17,8 +17,8 @@ import {
   type CommandSpec,
   type Output,
 } from '../../ops/terminal/command.js';
-import { formatDuration } from '../../ops/terminal/duration.js';
 import { endAbruptly } from '../../ops/terminal/shutdown.js';
+import { formatDuration } from '../../views/format.js';
 import { formatEndpoint } from '../../wire/client/transport.js';
 import { variablesForJob } from '../lock/job-variables.js';
 import { LOCK_OPTIONS, type LockArguments, readLockArguments } from '../lock/lock-arguments.js';

@@ -7,10 +7,11 @@ import {
   type CommandInput,
   type CommandSpec,
 } from '../../ops/terminal/command.js';
-import { formatDuration, parseDuration } from '../../ops/terminal/duration.js';
+import { parseDuration } from '../../ops/terminal/duration.js';
 import { reworded } from '../../ops/terminal/error-hints.js';
 import { parseWhole } from '../../ops/terminal/flag-values.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
+import { formatDuration } from '../../views/format.js';
 import { prefixCell, prefixText } from '../../views/prefix-text.js';
 import {
   CHANGE_OPTIONS,

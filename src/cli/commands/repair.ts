@@ -17,7 +17,6 @@ import {
   type CommandInput,
   type CommandSpec,
 } from '../../ops/terminal/command.js';
-import { formatDuration } from '../../ops/terminal/duration.js';
 import { CliError, ExitCode } from '../../ops/terminal/exit-codes.js';
 import { anyText, DIR, defaulted, optional, TIME } from '../../ops/terminal/flag-rows.js';
 import { parseEndpoint, parseMemberList } from '../../ops/terminal/flag-values.js';
@@ -27,6 +26,7 @@ import type { StateRecord } from '../../storage/log/state-record.js';
 import { hideNewFiles } from '../../storage/private-files.js';
 import type { DirectoryReport } from '../../storage/scrub/directory-check.js';
 import { hexOf } from '../../views/event-json.js';
+import { formatDuration } from '../../views/format.js';
 import type { Endpoint } from '../../wire/client/transport.js';
 import type { BootstrapRecord } from '../../wire/disk/bootstrap-record.js';
 import { isSameBytes } from '../../wire/disk/membership-record.js';

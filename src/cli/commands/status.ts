@@ -13,10 +13,10 @@ import {
   type CommandInput,
   type CommandSpec,
 } from '../../ops/terminal/command.js';
-import { formatDuration } from '../../ops/terminal/duration.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { toggle } from '../../ops/terminal/flag-rows.js';
 import { formatTable } from '../../ops/terminal/output.js';
+import { formatDuration } from '../../views/format.js';
 import { isLasting, syncLines } from '../../views/sync-status.js';
 import { formatEndpoint } from '../../wire/client/transport.js';
 import { withLocalDefaults } from '../local-defaults.js';

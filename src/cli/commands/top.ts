@@ -4,12 +4,12 @@ import {
   type CommandInput,
   type CommandSpec,
 } from '../../ops/terminal/command.js';
-import { formatDuration } from '../../ops/terminal/duration.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { defaulted, readFlags, TIME, whole } from '../../ops/terminal/flag-rows.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { formatTable } from '../../ops/terminal/output.js';
 import { TOP_ROWS_MAX } from '../../schema/shards/commands.js';
+import { formatDuration } from '../../views/format.js';
 
 const WINDOW_MS_MAX = 24 * 3_600_000;
 const FLAGS = {

@@ -6,8 +6,8 @@
  * of the job is gone.
  */
 import { constants } from 'node:os';
-import { formatDuration } from '../../ops/terminal/duration.js';
 import { type CliCode, EXIT_SIGNAL_BASE, ExitCode } from '../../ops/terminal/exit-codes.js';
+import { formatDuration } from '../../views/format.js';
 import { deadlineFrom, readInstant } from '../watchdog/deadline.js';
 import type { JobCommand } from '../watchdog/lines.js';
 import {

@@ -6,7 +6,7 @@ import { realpathSync, statSync } from 'node:fs';
 import type { ClientContext } from '../../client/context.js';
 import { type TokenOrigin, tokenOriginOf } from '../../ops/cluster/credentials.js';
 import type { CommandInput } from '../../ops/terminal/command.js';
-import { formatDuration } from '../../ops/terminal/duration.js';
+import { formatDuration } from '../../views/format.js';
 
 /** A more distant expiry is not reported at the start, because cron would mail it for every run. */
 const NOTICE_MS = 24 * 3_600_000;

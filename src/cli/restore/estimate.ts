@@ -1,6 +1,6 @@
 /** Asks whether the wait after a restore may end with the longest lease that the backup has. */
 import type { CommandInput } from '../../ops/terminal/command.js';
-import { formatDuration } from '../../ops/terminal/duration.js';
+import { formatDuration } from '../../views/format.js';
 import { askAtTerminal } from '../confirm.js';
 import { TRUST_ESTIMATE } from '../grace-text.js';
 

@@ -11,7 +11,6 @@ import { checkNodeCertificate, readTlsFiles } from '../../net/tls/node-certifica
 import type { OptionSpec, Output } from '../../ops/terminal/command.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { formatTable } from '../../ops/terminal/output.js';
-import { formatSize } from '../../ops/terminal/size.js';
 import { misplacedDataIn } from '../../server/bootstrap/misplaced-data.js';
 import { memoryAvailable } from '../../server/memory.js';
 import { demandNotReplaced } from '../../server/replaced.js';
@@ -21,6 +20,7 @@ import { optionWarnings, type ServeOptions } from '../../server/serve-options.js
 import { type KeySource, readMasterKey } from '../../storage/encryption/key-source.js';
 import { parseMasterKey } from '../../storage/encryption/master-key.js';
 import { demandFitStorage } from '../../storage/unfit-storage.js';
+import { formatSize } from '../../views/format.js';
 import { formatEndpoint } from '../../wire/client/transport.js';
 import { SERVE_FLAGS } from './flags.js';
 import { type Given, type GivenValues, isMemberList, isPath } from './given.js';

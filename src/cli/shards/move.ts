@@ -3,13 +3,12 @@
 import { type Moved, type MoveOutline, type MovePlan, movePrefix } from '../../ops/shards/move.js';
 import type { ShardSet } from '../../ops/shards/shard-set.js';
 import type { CommandInput } from '../../ops/terminal/command.js';
-import { formatDuration } from '../../ops/terminal/duration.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { readFlags } from '../../ops/terminal/flag-rows.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { untilStopped } from '../../ops/terminal/shutdown.js';
 import { PAUSE_MS_MAX, shardName } from '../../schema/shards/layout.js';
-import { counted } from '../../views/explain/words.js';
+import { counted, formatDuration } from '../../views/format.js';
 import { splitNames } from '../access/access-command.js';
 import { confirmAtTerminal } from '../confirm.js';
 import { print } from './changes.js';

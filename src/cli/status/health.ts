@@ -1,6 +1,6 @@
 /** Judges a cluster by its nodes' answers: who is up, and how many more voters may fail. */
 import type { NodeStatus, StatusMember } from '../../ops/cluster/node-status.js';
-import { formatDuration } from '../../ops/terminal/duration.js';
+import { formatDuration } from '../../views/format.js';
 import { restoreLines } from '../../views/restore-status.js';
 import {
   type BrokenLink,

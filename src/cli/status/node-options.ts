@@ -1,7 +1,6 @@
 /** Warns of options that should be the same on all nodes, and of state that is near its bound. */
 import type { NodeStatus } from '../../ops/cluster/node-status.js';
-import { formatDuration } from '../../ops/terminal/duration.js';
-import { formatSize } from '../../ops/terminal/size.js';
+import { formatDuration, formatSize } from '../../views/format.js';
 import { storedResultsWarning } from '../../views/stored-results.js';
 
 /** Equal machines report slightly different amounts of memory. */

@@ -1,5 +1,5 @@
 /** The time that a token or certificate has left, by the browser's clock. */
-import { formatDuration } from '../format.js';
+import { formatDuration } from '../../views/format.js';
 import { html } from '../markup.js';
 
 const SOON_MS = 30 * 86_400_000;

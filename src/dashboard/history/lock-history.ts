@@ -1,9 +1,10 @@
 /** The section History of a lock's panel. It draws what the API returns, and derives no span. */
+
+import { counted } from '../../views/format.js';
 import { gapLine, localTime, rangeText } from '../../views/history/span-text.js';
 import { BadTime } from '../../views/history/time-range.js';
 import { printable } from '../../views/shell-quote.js';
 import type { Address } from '../address.js';
-import { counted } from '../format.js';
 import { html } from '../markup.js';
 import { Problem } from '../parts.js';
 import { shownUntil } from './bars.js';

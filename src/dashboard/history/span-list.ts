@@ -1,5 +1,6 @@
 /** The holds, waits and delays of a history as a list, the latest first. */
 import { useMemo } from 'preact/hooks';
+import { formatDuration } from '../../views/format.js';
 import {
   endText,
   lengthOf,
@@ -11,7 +12,6 @@ import {
 import type { SpanJson } from '../../views/json-types.js';
 import { printable } from '../../views/shell-quote.js';
 import { toneOfCause } from '../events/event-text.js';
-import { formatDuration } from '../format.js';
 import { type Name, NameFacts } from '../locks/owner.js';
 import { optionsText } from '../locks/usage-text.js';
 import { html } from '../markup.js';

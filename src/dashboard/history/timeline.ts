@@ -1,8 +1,10 @@
 /** Draws a history as bars on a time axis. The list below it has the same facts as text. */
+
+import { counted, formatDuration } from '../../views/format.js';
 import { gapLine, localTime, SPAN_VERBS } from '../../views/history/span-text.js';
 import type { SpanJson } from '../../views/json-types.js';
 import { printable } from '../../views/shell-quote.js';
-import { counted, formatDuration, formatTime } from '../format.js';
+import { formatTime } from '../format.js';
 import { html } from '../markup.js';
 import { type Axis, axisOf, type Bar, barsOf, type Extent, extentOf } from './bars.js';
 import type { History } from './history-pages.js';

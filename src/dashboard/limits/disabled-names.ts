@@ -1,6 +1,7 @@
 /** The names and prefixes that an operator has disabled. */
+
+import { formatDuration } from '../../views/format.js';
 import type { RuleJson } from '../../views/json-types.js';
-import { formatDuration } from '../format.js';
 import { type Listed, Listing, type Page, usePage } from '../listing.js';
 import { html } from '../markup.js';
 import { LockLink, PrefixText, UserText } from '../parts.js';

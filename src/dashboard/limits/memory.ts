@@ -1,5 +1,5 @@
 /** The size of the lock state on each member, and the bound at which new leases are refused. */
-import { formatBytes } from '../format.js';
+import { formatSize } from '../../views/format.js';
 import type { Member } from '../health.js';
 import { type Listed, Listing, Meter } from '../listing.js';
 import { html } from '../markup.js';
@@ -7,8 +7,8 @@ import type { ViewProps } from '../view.js';
 
 function useOf({ state, state_bytes: used, state_bytes_max: limit }: Member) {
   if (typeof used !== 'number') return state === 'down' ? 'no answer' : 'unknown';
-  if (!limit) return formatBytes(used);
-  return html`<${Meter} used=${used} limit=${limit} format=${formatBytes} />`;
+  if (!limit) return formatSize(used);
+  return html`<${Meter} used=${used} limit=${limit} format=${formatSize} />`;
 }
 
 const MEMORY: Listed<Member> = {

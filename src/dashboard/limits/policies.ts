@@ -1,5 +1,7 @@
 /** The policies: what an acquire under each prefix may ask for. */
-import { formatCount, formatDuration } from '../format.js';
+
+import { formatDuration } from '../../views/format.js';
+import { formatCount } from '../format.js';
 import { type Column, type Listed, Listing, type Page, usePage } from '../listing.js';
 import { html } from '../markup.js';
 import { PrefixText } from '../parts.js';

@@ -2,8 +2,9 @@
  * How long the present holders and waiters have held or waited. The lock's state has only cluster
  * time, which does not count outages, so the recorded start is taken from the history.
  */
+
+import { formatDuration } from '../../views/format.js';
 import type { SpanJson } from '../../views/json-types.js';
-import { formatDuration } from '../format.js';
 import { ESTIMATE_MARK } from '../parts.js';
 import type { Lock, Owner } from './requests.js';
 

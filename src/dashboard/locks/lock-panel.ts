@@ -1,10 +1,11 @@
 /** One lock: its holders, its queue, the explanation of its state, and its history. */
 import { useLayoutEffect, useRef } from 'preact/hooks';
+import { formatDuration } from '../../views/format.js';
 import type { RuleJson } from '../../views/json-types.js';
 import { goWith, linkTo, linkWith } from '../address.js';
 import type { Element } from '../browser.js';
 import { SPAN_EVENTS } from '../events/event-text.js';
-import { formatCount, formatDuration } from '../format.js';
+import { formatCount } from '../format.js';
 import { DEFAULT_RANGE, type HistoryQuery, useHistory } from '../history/history-pages.js';
 import { LockHistory } from '../history/lock-history.js';
 import { html } from '../markup.js';

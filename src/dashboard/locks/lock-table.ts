@@ -1,7 +1,9 @@
 /** One page of locks. A column's heading sorts all locks by it, and a row opens its lock. */
+
+import { formatDuration } from '../../views/format.js';
 import { type Address, goWith, linkWith } from '../address.js';
 import { browser, type Element } from '../browser.js';
-import { formatCount, formatDuration, NO_VALUE } from '../format.js';
+import { formatCount, NO_VALUE } from '../format.js';
 import { html } from '../markup.js';
 import { LockLink } from '../parts.js';
 import type { ClientNames } from '../sessions/client-names.js';

@@ -1,5 +1,6 @@
 /** The requests about locks. Searches read the serving node's own state, and need no leader. */
 
+import { formatDuration } from '../../views/format.js';
 import type {
   EventJson,
   HolderJson,
@@ -7,7 +8,6 @@ import type {
   RuleJson,
   WaiterJson,
 } from '../../views/json-types.js';
-import { formatDuration } from '../format.js';
 import { type Parameters, post, read } from '../node.js';
 import type { Missing } from '../shards/scope.js';
 

@@ -1,7 +1,8 @@
 /** Short texts for how a lock is in use, and for the options of a holder, waiter or event. */
 
+import { counted } from '../../views/format.js';
 import type { OptionsJson } from '../../views/json-types.js';
-import { counted, formatCount } from '../format.js';
+import { formatCount } from '../format.js';
 import type { Lock } from './requests.js';
 
 export const DELAYS = { lock_delay: 'lock delay', hold_ms_min: 'minimum hold' } as const;

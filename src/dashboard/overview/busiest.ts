@@ -1,5 +1,7 @@
 /** The busiest locks, by their recent events and by the acquires that wait for them now. */
-import { counted, formatCount } from '../format.js';
+
+import { counted } from '../../views/format.js';
+import { formatCount } from '../format.js';
 import { searchShards } from '../locks/shard-search.js';
 import { html } from '../markup.js';
 import { Card, LockLink, Problem } from '../parts.js';

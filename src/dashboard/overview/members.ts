@@ -1,5 +1,7 @@
 /** The table of the cluster's members, as the serving node sees them. */
-import { formatBytes, formatCount, NO_VALUE } from '../format.js';
+
+import { formatSize } from '../../views/format.js';
+import { formatCount, NO_VALUE } from '../format.js';
 import type { Health, Member } from '../health.js';
 import { html } from '../markup.js';
 import { Card, UserText } from '../parts.js';
@@ -33,7 +35,7 @@ function MemberRow({ member, ownId }: { member: Member; ownId: number | null }) 
     <td data-label="Role">${role === 'leader' ? html`<b class="accent">${role}</b>` : role}</td>
     <td data-label="Lag" class="number">${lagOf(member)}</td>
     <td data-label="Free disk" class="number ${member.disk_low ? 'alarm' : ''}">
-      ${free === null ? NO_VALUE : formatBytes(free)}${member.disk_low && ' (low)'}
+      ${free === null ? NO_VALUE : formatSize(free)}${member.disk_low && ' (low)'}
     </td>
     <td data-label="Connections" class="number">
       ${connections === null ? NO_VALUE : formatCount(connections)}

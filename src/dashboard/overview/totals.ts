@@ -1,6 +1,8 @@
 /** The tiles at the top of the overview: the verdict on health, and the totals. */
+
+import { formatSize } from '../../views/format.js';
 import { linkTo } from '../address.js';
-import { formatBytes, formatCount, NO_VALUE } from '../format.js';
+import { formatCount, NO_VALUE } from '../format.js';
 import type { Health } from '../health.js';
 import { html } from '../markup.js';
 import { coverageOf, oneShard, type Scope, withoutHealth } from '../shards/scope.js';
@@ -23,8 +25,8 @@ function stateTile({ members, leader_id: leader, node }: Health): readonly [stri
   const member = members.find(({ node_id: id }) => id === (leader ?? node));
   const { state_bytes: used, state_bytes_max: limit } = member ?? {};
   if (typeof used !== 'number') return [NO_VALUE, 'Limits →'];
-  const share = limit && `${Math.floor((100 * used) / limit)}% of ${formatBytes(limit)}`;
-  return [formatBytes(used), `${share || 'Limits'} →`];
+  const share = limit && `${Math.floor((100 * used) / limit)}% of ${formatSize(limit)}`;
+  return [formatSize(used), `${share || 'Limits'} →`];
 }
 
 /** With shards, the verdict is on all of them, whichever is shown. */

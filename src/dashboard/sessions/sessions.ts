@@ -1,8 +1,9 @@
 /** The sessions view: the live sessions of the cluster, each with its client and its locks. */
 
+import { counted, formatDuration } from '../../views/format.js';
 import type { SessionJson } from '../../views/json-types.js';
 import { firstPageOf, linkTo, pageLinks, searchTextOf } from '../address.js';
-import { counted, formatDuration, NO_VALUE } from '../format.js';
+import { NO_VALUE } from '../format.js';
 import { html } from '../markup.js';
 import { Pager, Problem, SearchBox, UserText } from '../parts.js';
 import { usePolled } from '../poll.js';

@@ -1,8 +1,9 @@
 /** Draws one group of the wait graph as SVG. Pointing at a box fades the arrows of the others. */
 import { useMemo, useState } from 'preact/hooks';
+import { counted } from '../../views/format.js';
 import { printable } from '../../views/shell-quote.js';
 import { linkTo } from '../address.js';
-import { counted, formatCount } from '../format.js';
+import { formatCount } from '../format.js';
 import { namesOf } from '../locks/owner.js';
 import type { Holder, Lock, Waiter } from '../locks/requests.js';
 import { DELAYS, usageText } from '../locks/usage-text.js';

@@ -2,7 +2,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { ErrorCode, HoldfastError } from '../../client/errors.js';
 import type { OnProgress, Progress } from '../../storage/progress.js';
-import { formatDuration } from '../terminal/duration.js';
+import { formatDuration } from '../../views/format.js';
 import type { ClusterOptions } from './cluster-options.js';
 import { withLeader } from './leader-call.js';
 import { askStatus } from './node-status.js';

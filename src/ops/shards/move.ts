@@ -15,8 +15,8 @@ import {
   noHashSlots,
 } from '../../schema/shards/hash-slot.js';
 import { runsOf, tableOf, tablesUnder } from '../../schema/shards/table.js';
+import { formatDuration } from '../../views/format.js';
 import { shownPrefix, tablePrefixOf } from '../../wire/client/shard-map.js';
-import { formatDuration } from '../terminal/duration.js';
 import { OptionError } from '../terminal/option-error.js';
 import { demandEqualConfig } from './config-copy.js';
 import { demandNoOldClients, locksInUse, outlasts } from './move-blockers.js';

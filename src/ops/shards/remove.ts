@@ -2,8 +2,8 @@
 import { TimeLeft } from '../../client/time/time-left.js';
 import { liveShards, MAIN, type ShardRecord } from '../../schema/shards/layout.js';
 import { summaryOf } from '../../schema/shards/table.js';
+import { formatDuration } from '../../views/format.js';
 import { shownPrefix } from '../../wire/client/shard-map.js';
-import { formatDuration } from '../terminal/duration.js';
 import { OptionError } from '../terminal/option-error.js';
 import { reconcile, wantedLayout, writeLayout } from './reconcile.js';
 import { conflict } from './refusal.js';

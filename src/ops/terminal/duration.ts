@@ -1,5 +1,5 @@
 /**
- * Reads and prints durations as people type them: 250ms, 5s, 1m30s, 1h2m3s.
+ * Reads durations as people type them: 250ms, 5s, 1m30s, 1h2m3s.
  *
  * A number without a unit is refused, since 30 would be half a minute to one reader and 30 ms to
  * another. Only 0 needs no unit.
@@ -24,19 +24,4 @@ export function parseWait(option: string, text: string): number {
   if (text === 'forever') return Number.POSITIVE_INFINITY;
   if (Number.isSafeInteger(millisecondsOf(text))) return parseDuration(option, text);
   throw new OptionError(option, `give ${WANTED}, or forever, not '${text}'`);
-}
-
-/** Formats a duration: 250ms, 4.2s, 3m20s, 2h5m. */
-export function formatDuration(durationMs: number): string {
-  const whole = Math.max(0, Math.round(durationMs));
-  if (whole < 1_000) return `${whole}ms`;
-  if (whole < 60_000) return `${(Math.floor(whole / 100) / 10).toString()}s`;
-  const seconds = Math.floor(whole / 1_000);
-  if (seconds < 3_600) return joinUnits(Math.floor(seconds / 60), 'm', seconds % 60, 's');
-  const minutes = Math.floor(seconds / 60);
-  return joinUnits(Math.floor(minutes / 60), 'h', minutes % 60, 'm');
-}
-
-function joinUnits(large: number, largeUnit: string, small: number, smallUnit: string): string {
-  return small === 0 ? `${large}${largeUnit}` : `${large}${largeUnit}${small}${smallUnit}`;
 }

@@ -14,8 +14,8 @@ import { HoldfastError, isHoldfastError } from '../../client/errors.js';
 import { ErrorReason } from '../../schema/reasons.js';
 import type { SettingName } from '../../schema/settings.js';
 import { defaultSettings } from '../../schema/settings.js';
+import { formatDuration } from '../../views/format.js';
 import { withFlagAdvice } from '../../views/rule-slips.js';
-import { formatDuration } from './duration.js';
 
 /** Without --timeout, a command gives up after every node has refused it for this long. */
 export const HOPELESS_MS = 2_000;

@@ -1,10 +1,10 @@
 /** Formats a committed event as text, for `watch`, `explain` and `audit`. */
 
 import { MS_PER_S } from '../../collections/units.js';
+import { formatDuration } from '../../views/format.js';
 import type { AuditJson, EventJson } from '../../views/json-types.js';
 import { optionsText } from '../../views/options-text.js';
 import { prefixText } from '../../views/prefix-text.js';
-import { formatDuration } from './duration.js';
 
 /** A queue ticket (`place`) is the revision at which the waiter queued. */
 function waited(place: number): string {

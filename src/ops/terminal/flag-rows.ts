@@ -6,12 +6,13 @@
  *     const count: number = NODES.read(input);
  */
 import { MIB } from '../../collections/units.js';
+import { formatSize } from '../../views/format.js';
 import type { Endpoint } from '../../wire/client/transport.js';
 import type { CommandInput, OptionSpec } from './command.js';
 import { parseDuration } from './duration.js';
 import { DURATION, type Measure, parseEndpoint, parseMeasured, parseWhole } from './flag-values.js';
 import { OptionError, type OptionErrors } from './option-error.js';
-import { bytesOf, formatSize } from './size.js';
+import { bytesOf } from './size.js';
 
 /** The flags as they were given. */
 export type FlagInput = Pick<CommandInput, 'text' | 'list' | 'flag'>;

@@ -1,9 +1,9 @@
 /** Formats the history of locks for a terminal, in the time zone of this process. */
 import { describeClaimant } from '../../views/claimant-text.js';
+import { formatDuration } from '../../views/format.js';
 import * as words from '../../views/history/span-text.js';
 import type { SpanJson } from '../../views/json-types.js';
 import { optionsText } from '../../views/options-text.js';
-import { formatDuration } from './duration.js';
 import { formatTable } from './output.js';
 
 export const { gapLine, localTime, rangeText, zoneText } = words;

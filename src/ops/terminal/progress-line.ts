@@ -3,6 +3,7 @@
  * of the work blocks the thread, and changes no terminal mode, so Ctrl-C leaves nothing to restore.
  */
 import type { Progress } from '../../storage/progress.js';
+import { formatSize } from '../../views/format.js';
 import { printable } from '../../views/shell-quote.js';
 
 export interface Terminal {
@@ -17,7 +18,6 @@ const COLUMNS_DEFAULT = 80;
 const MARGIN = 3;
 const BAR_COLUMNS = 20;
 const ERASE_TO_END = '\x1b[K';
-const BYTE_UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB'];
 
 /** `stream` if it is a terminal that can erase a line. */
 export function terminalOf(
@@ -27,15 +27,10 @@ export function terminalOf(
   return stream.isTTY === true && environment['TERM'] !== 'dumb' ? stream : undefined;
 }
 
-function formatBytes(bytes: number): string {
-  const power = Math.min(Math.floor(Math.log2(Math.max(1, bytes)) / 10), BYTE_UNITS.length - 1);
-  return `${(bytes / 1_024 ** power).toFixed(power === 0 ? 0 : 1)} ${BYTE_UNITS[power]}`;
-}
-
 function amountOf({ unit, done = 0, total }: Progress): string {
   if (unit === undefined) return '';
   const numbers = total === undefined ? [done] : [done, total];
-  if (unit === 'bytes') return numbers.map(formatBytes).join(' of ');
+  if (unit === 'bytes') return numbers.map(formatSize).join(' of ');
   return `${numbers.map((each) => each.toLocaleString('en-US')).join(' of ')} ${unit}`;
 }
 

@@ -1,5 +1,5 @@
 /**
- * Reads and prints sizes as people type them: 512MiB, 10MB, 1.5G.
+ * Reads sizes as people type them: 512MiB, 10MB, 1.5G.
  *
  * kB, MB, GB and TB count in thousands. KiB, Ki and K count in 1,024s, as do the larger units of
  * these forms, because systemd and Docker read a single letter so.
@@ -12,11 +12,4 @@ export function bytesOf(text: string): number {
   const [, number, letter, binary, byte] = SIZE.exec(text) ?? [];
   const power = letter === undefined ? 0 : LETTERS.indexOf(letter.toLowerCase()) + 1;
   return Math.round(Number(number) * (byte && !binary ? 1_000 : 1_024) ** power);
-}
-
-/** Formats bytes so that bytesOf reads them: 512MiB, 1.5GiB. */
-export function formatSize(bytes: number): string {
-  const power = Math.min(LETTERS.length, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
-  const unit = power === 0 ? 'B' : `${LETTERS.charAt(power - 1).toUpperCase()}iB`;
-  return `${Number((bytes / 1_024 ** power).toFixed(1))}${unit}`;
 }

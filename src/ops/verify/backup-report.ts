@@ -1,11 +1,11 @@
 /** Formats the result of checking a backup, as text and as JSON. */
 
 import path from 'node:path';
-import { MIB, MS_PER_S } from '../../collections/units.js';
+import { MS_PER_S } from '../../collections/units.js';
 import { liveShards, shardNumbered } from '../../schema/shards/layout.js';
 import type { BackupReport } from '../../storage/backup/backup-directory.js';
 import { BACKUP_FORMAT, type BackupRecord } from '../../storage/backup/backup-record.js';
-import { counted } from '../../views/explain/words.js';
+import { counted, formatSize } from '../../views/format.js';
 import type { Placement } from '../recovery/taken-addresses.js';
 import { ExitCode } from '../terminal/exit-codes.js';
 
@@ -32,7 +32,7 @@ export function recordLines(record: BackupRecord): string[] {
   return [
     `cluster    ${clusterId}, by node ${nodeId}, ${taken}, saved by holdfast ${record.version}`,
     `state      index ${index}, term ${term}, revision ${revision}, digest ${digest}`,
-    `size       ${(bytes / MIB).toFixed(1)} MiB in ${counted(chunks, 'chunk')}`,
+    `size       ${formatSize(bytes)} in ${counted(chunks, 'chunk')}`,
     ...(keyFingerprint === undefined ? [] : [`encrypted  with the key ${keyFingerprint}`]),
   ];
 }

@@ -7,7 +7,7 @@ import type { ClusterPin } from '../../client/connection/cluster-pin.js';
 import { HoldfastError } from '../../client/errors.js';
 import type { OnProgress } from '../../storage/progress.js';
 import type { RepairRequest } from '../../storage/scrub/scrub-status.js';
-import { counted } from '../../views/explain/words.js';
+import { counted, formatDuration } from '../../views/format.js';
 import type { Endpoint } from '../../wire/client/transport.js';
 import type { CommandCredentials } from '../cluster/credentials.js';
 import { answeringHttpPorts, checkHttpPorts } from '../cluster/http-status.js';
@@ -18,7 +18,6 @@ import {
   type StatusMember,
   takeStatus,
 } from '../cluster/node-status.js';
-import { formatDuration } from '../terminal/duration.js';
 import { withAdvice } from '../terminal/error-hints.js';
 import { OptionError } from '../terminal/option-error.js';
 import { compareDigests, type DigestReport } from './digests.js';

@@ -1,11 +1,10 @@
 /** Formats the result of `holdfast verify --folder`, as text and as JSON. */
 
 import { hexOf } from '../../collections/bytes.js';
-import { MIB } from '../../collections/units.js';
 import type { ChainReport, DirectoryReport } from '../../storage/scrub/directory-check.js';
 import { FAULT_ROWS, type ScrubFault } from '../../storage/scrub/fault.js';
 import type { StatePoint } from '../../storage/scrub/replay-check.js';
-import { counted } from '../../views/explain/words.js';
+import { counted, formatSize } from '../../views/format.js';
 import { withManualPaths } from '../terminal/manual.js';
 
 export interface DirectoryEncryption {
@@ -73,7 +72,7 @@ export function directoryLines(
   lines.push(`log        ${describeSegments(log)}`, `history    ${describeSegments(history)}`);
   lines.push(`snapshots  ${snapshots.length === 0 ? 'none' : snapshots.join(', ')}`);
   lines.push(...stateLines(report), ...encryptionLines(encryption));
-  lines.push(`read       ${(bytes / MIB).toFixed(1)} MiB`);
+  lines.push(`read       ${formatSize(bytes)}`);
   for (const remark of remarks) lines.push(`remark: ${remark}`);
   for (const fault of faults) lines.push(...faultLines(fault));
   if (faultsLeftOut > 0) lines.push(`and ${faultsLeftOut} more`);

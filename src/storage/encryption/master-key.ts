@@ -5,7 +5,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { hexOf } from '../../collections/bytes.js';
 import { decodeText, IN_UTF16 } from '../../collections/text-file.js';
-import { counted } from '../../views/explain/words.js';
+import { counted } from '../../views/format.js';
 import { createBeside } from '../ownership.js';
 import { syncDirectory } from '../sync-directory.js';
 import { KEY_BYTES } from './cipher.js';

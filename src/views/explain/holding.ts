@@ -1,9 +1,9 @@
 /** The sentences of an explanation about a lock's holders and delays, and about what ends them. */
 import { describeClaimant } from '../claimant-text.js';
 import type { Json } from '../event-json.js';
+import { counted, formatDuration } from '../format.js';
 import type { HolderJson, LockJson } from '../json-types.js';
 import { holdfastCommand, PLACEHOLDER } from '../shell-quote.js';
-import { counted, durationOf } from './words.js';
 
 /** Of several holders, this many get a sentence each. */
 const HOLDERS_NAMED = 5;
@@ -29,12 +29,12 @@ function soleSentences(holder: HolderJson, now: number): string[] {
   // The renewals of a session are not in last_renewed.
   const kept = holder.in_session
     ? 'its session is renewed, and the lease with it'
-    : `it is renewed; last renewed ${durationOf(now - holder.last_renewed)} ago`;
+    : `it is renewed; last renewed ${formatDuration(now - holder.last_renewed)} ago`;
   const unless = isAtMaximum(holder, now) ? ', whether or not it is renewed' : ` unless ${kept}`;
   return [
-    `held for ${durationOf(now - holder.since)} with token ${holder.fencing_token}.`,
+    `held for ${formatDuration(now - holder.since)} with token ${holder.fencing_token}.`,
     `the holder is ${whoIs(holder)}.`,
-    `the lease ends in ${durationOf(holder.expires_in_ms)}${unless}.`,
+    `the lease ends in ${formatDuration(holder.expires_in_ms)}${unless}.`,
     ...termSentences(holder, now),
   ];
 }
@@ -54,11 +54,13 @@ function termSentences(holder: HolderJson, now: number): string[] {
   const minimumLeft = minimumLeftMs(holder, now);
   const sentences: string[] = [];
   if (size) sentences.push(`the lease holds a set of ${size} locks, which end together.`);
-  if (maximum) sentences.push(`its maximum hold ends in ${durationOf(since + maximum - now)}.`);
+  if (maximum) sentences.push(`its maximum hold ends in ${formatDuration(since + maximum - now)}.`);
   if (minimumLeft > 0) {
-    sentences.push(`its minimum hold lasts ${durationOf(minimumLeft)} more, even after a release.`);
+    sentences.push(
+      `its minimum hold lasts ${formatDuration(minimumLeft)} more, even after a release.`,
+    );
   }
-  if (delay) sentences.push(`if it expires, a lock delay of ${durationOf(delay)} follows.`);
+  if (delay) sentences.push(`if it expires, a lock delay of ${formatDuration(delay)} follows.`);
   return sentences;
 }
 
@@ -74,7 +76,7 @@ function shareSentences(lock: LockJson, now: number, ownToken: unknown): string[
     const { fencing_token: token, permits, since, expires_in_ms: left } = holder;
     const what = permits === undefined ? 'it' : counted(permits, 'permit');
     const who = holder === own ? 'yours' : whoIs(holder);
-    const times = `for ${durationOf(now - since)}, and expires in ${durationOf(left)}`;
+    const times = `for ${formatDuration(now - since)}, and expires in ${formatDuration(left)}`;
     sentences.push(`token ${token} (${who}) has held ${what} ${times}.`);
     if (holder === own || count === 1) sentences.push(...termSentences(holder, now));
   }
@@ -97,7 +99,7 @@ function delaySentences(lock: LockJson, now: number): string[] {
       : 'the minimum hold of a lease that has ended';
   const effects = { shared: 'keeps writers out', semaphore: 'keeps its permits taken' };
   const effect = mode === 'shared' || mode === 'semaphore' ? effects[mode] : 'allows no grant';
-  return [`${which} ${effect} for ${durationOf(until - now)} more.`];
+  return [`${which} ${effect} for ${formatDuration(until - now)} more.`];
 }
 
 /** Says how a present holder got its token, if it replaced an earlier one. */
@@ -123,7 +125,7 @@ export function replacementSentences({ holders }: LockJson, events: readonly Jso
 /** What would free a lock that has a holder or a delay. `isOwn`: the caller is a holder. */
 export function whatEndsUse(lock: LockJson, now: number, isOwn: boolean): string {
   const { name, holder, holders, holder_count: count, unavailable_until: until = now } = lock;
-  const delay = `the end of the delay in ${durationOf(until - now)}`;
+  const delay = `the end of the delay in ${formatDuration(until - now)}`;
   if (holder === null) {
     const command = holdfastCommand('admin force-release --any', name, { reason: PLACEHOLDER });
     return `${delay}, or a forced release (${command})`;
@@ -134,10 +136,10 @@ export function whatEndsUse(lock: LockJson, now: number, isOwn: boolean): string
       lock.mode === 'shared'
         ? `the release or expiry of its ${count} readers`
         : `the release or expiry of its ${count} holders, each of which returns its permits`;
-    const first = `without renewals, one expires in ${durationOf(Math.min(...expiries))}`;
+    const first = `without renewals, one expires in ${formatDuration(Math.min(...expiries))}`;
     return `${ends}${lock.delay ? `, and ${delay}` : ''}; ${first}`;
   }
-  const left = durationOf(holder.expires_in_ms);
+  const left = formatDuration(holder.expires_in_ms);
   const ends = isAtMaximum(holder, now)
     ? `its maximum hold in ${left}`
     : `${left} without a renewal`;

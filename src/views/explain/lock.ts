@@ -6,6 +6,7 @@ import { codeName, ErrorCode } from '../../schema/errors.js';
 import { leaseEndName } from '../../schema/events.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import { eventOf, type Json } from '../event-json.js';
+import { formatDuration } from '../format.js';
 import type { LockJson } from '../json-types.js';
 import { lockJson, ruleJson, unusedLockRow } from '../lock-json.js';
 import {
@@ -18,7 +19,6 @@ import {
 import { holdingSentences, replacementSentences, whatEndsUse } from './holding.js';
 import { about, type Sentence, sentencesJson, type Topic } from './sentences.js';
 import { queueSentences, waitsForOtherLocks } from './waiting.js';
-import { durationOf } from './words.js';
 
 /** Every cause, with its sentence. */
 export const EXPLAIN_CAUSES = {
@@ -290,7 +290,7 @@ function sentencesOf(facts: Facts): Sentence[] {
   sentences.push(...operatorSentences(facts));
   const last = events.at(-1);
   if (last !== undefined) {
-    const when = durationOf(now - Number(last['cluster_time']));
+    const when = formatDuration(now - Number(last['cluster_time']));
     const why = last['cause'] === null ? '' : ` (${last['cause']})`;
     say(
       'last_event',
@@ -305,7 +305,8 @@ function operatorSentences({ request, lease, events, rule, attributions, now }: 
   const sentences: Sentence[] = [];
   const say = (topic: Topic, ...texts: string[]): number =>
     sentences.push(...about(topic, ...texts));
-  if (rule !== null) say('disabled', ruleSentence(rule, durationOf(now - Number(rule['since']))));
+  if (rule !== null)
+    say('disabled', ruleSentence(rule, formatDuration(now - Number(rule['since']))));
   const refused = request?.['code'] === 'DISABLED' ? request['revision'] : null;
   if (refused !== null && refused !== rule?.['revision']) say('disabled', oldRuleSentence(refused));
   if (lease?.['cause'] === 'forced') {
@@ -327,7 +328,7 @@ function operatorSentences({ request, lease, events, rule, attributions, now }: 
 /** Describes what would free the lock; null if it is free. */
 function freesOf({ lock, rule, grantsFrom, now }: Facts, cause: ExplainCause): string | null {
   if (grantsFrom > 0) {
-    const left = durationOf(grantsFrom - now);
+    const left = formatDuration(grantsFrom - now);
     return `the end of the grace period in ${left}, or holdfast admin shorten-grace`;
   }
   const then = rule === null ? '' : `; acquires are rejected until ${enableCommand(rule)}`;

@@ -1,5 +1,5 @@
 /** The sentences of an explanation. Each has a topic, by which a program can select them. */
-import { capitalized } from './words.js';
+import { capitalized } from '../format.js';
 
 export const TOPICS = [
   'cause',

@@ -11,12 +11,12 @@ import { operationOf } from '../../wire/client/encode.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import { auditEventOf } from '../audit-json.js';
 import { hexOf, type Json } from '../event-json.js';
+import { counted, formatDuration } from '../format.js';
 import type { LockJson } from '../json-types.js';
 import { countAt, listAt, lockJson } from '../lock-json.js';
 import { EXPLAIN_CAUSES, type ExplainCause, explanationOf } from './lock.js';
 import { answered, type ExplainSteps, type Steps, UNNAMED_LOCK } from './question.js';
 import { about, sentencesJson } from './sentences.js';
-import { counted, durationOf } from './words.js';
 
 /** A placeholder: any sequence reveals whether the session is known. */
 const ANY_SEQUENCE = 1;
@@ -140,7 +140,7 @@ function causeOf(
 function endSentence({ endEvent }: SessionHistory, now: number): string {
   const { revision, cluster_time: at, asked_by: who, reason } = endEvent;
   const by = typeof reason === 'string' ? `, by ${who}: ${reason}` : '';
-  return `it ended with revision ${revision}, ${durationOf(now - Number(at))} ago${by}.`;
+  return `it ended with revision ${revision}, ${formatDuration(now - Number(at))} ago${by}.`;
 }
 
 /** The revision that lies EXPLAIN_VISITS_MAX events before `last`, or else `oldest`. */
@@ -202,7 +202,7 @@ export function* sessionSteps(session: Uint8Array): ExplainSteps {
 
 function livesSentences({ says, livesMs }: SessionActivity, locks: number): string[] {
   if (says.length === 0) return [];
-  const lives = `it lives for ${durationOf(livesMs)} more at least, longer when it is renewed.`;
+  const lives = `it lives for ${formatDuration(livesMs)} more at least, longer when it is renewed.`;
   const more = locks - EXPLAIN_EVENTS_MAX;
   return more > 0 ? [`there are ${more} more locks that it holds or waits for.`, lives] : [lives];
 }

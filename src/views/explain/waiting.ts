@@ -1,8 +1,8 @@
 /** The sentences of an explanation about a lock's queue, and about what a waiter waits for. */
 
+import { counted, formatDuration } from '../format.js';
 import type { LockJson, WaiterJson } from '../json-types.js';
 import { about, type Sentence } from './sentences.js';
-import { counted, durationOf } from './words.js';
 
 /** True if the holders and delays leave room for the waiter. */
 function fits(lock: LockJson, waiter: WaiterJson): boolean {
@@ -32,7 +32,7 @@ export function queueSentences(
   const waiter = own ?? lock?.queue[0];
   if (lock === null || waiter === undefined) return [];
   // A wait ends at its own deadline or its session's, and the session may be renewed.
-  const ends = `its wait expires in ${durationOf(waiter.until - now)} at the earliest`;
+  const ends = `its wait expires in ${formatDuration(waiter.until - now)} at the earliest`;
   const rank = own
     ? `you are number ${own.position} of ${lock.waiters} in the queue, since revision ${place}.`
     : `${lock.waiters} waiting; the first queued with revision ${waiter.place}, and ${ends}.`;

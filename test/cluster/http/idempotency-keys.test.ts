@@ -118,7 +118,7 @@ t.test('a range error names the value and this cluster’s range', async (t) => 
     [
       'locks/f/acquire',
       { metadata: 'é'.repeat(600) },
-      'has 1200 bytes; it must have from 0 to 1024',
+      'has 1,200 bytes; it must have from 0 to 1024',
     ],
     [`locks/${'n'.repeat(513)}`, undefined, 'name has 513 bytes; it must have from 1 to 512'],
     ['locks?limit=251', undefined, 'limit is 251; it must be from 1 to 250'],

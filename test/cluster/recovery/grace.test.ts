@@ -41,7 +41,7 @@ t.test('status, get, explain, lock and the metrics show the grace period', async
   t.equal(status.status, 0);
   t.match(status.out, GRACE);
   t.match((await run('get', 'a')).out, GRACE);
-  t.match((await run('explain', 'a')).out, /the end of the grace period in (2 h 0|\d+) min/);
+  t.match((await run('explain', 'a')).out, /the end of the grace period in (2h|(1h)?\d+m)/);
   for (const wait of ['0', '1ms']) {
     const refused = await run('lock', 'a', '--wait', wait, '--', 'true');
     t.equal(refused.status, 75);

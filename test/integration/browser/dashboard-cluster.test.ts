@@ -24,7 +24,7 @@ t.test('a follower shows every member, and the leader’s clients', async (t) =>
   await row(leader).getByText('leader').waitFor();
   await row(own).getByText('this node').waitFor();
   for (const nodeId of cluster.nodeIds) {
-    t.match(await textOf(row(nodeId)), /[\d.]+ [MGT]iB.*(east|west)\s+\d+\.\d+\.\d+/s);
+    t.match(await textOf(row(nodeId)), /[\d.]+[MGT]iB.*(east|west)\s+\d+\.\d+\.\d+/s);
   }
   await warning('zone_majority').getByText('Zone east').waitFor();
   await view('Locks');

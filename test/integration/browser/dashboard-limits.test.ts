@@ -42,7 +42,7 @@ t.test('a new cluster says what it lacks, and shows its memory', async (t) => {
   for (const text of ['No name is disabled', 'no quotas', 'no policies']) {
     await page.locator('.empty', { hasText: text }).waitFor();
   }
-  t.match(await textOf(page.locator('#memory .meter')), /^[\d.]+ \w*B of [\d.,]+ [MGT]iB/);
+  t.match(await textOf(page.locator('#memory .meter')), /^[\d.]+\w*B of [\d.]+[MGT]iB/);
   await show('access');
   await page.locator('#auth-off').waitFor();
   for (const text of ['no principals', 'not encrypted']) {
@@ -82,11 +82,11 @@ t.test('the views show principals, quotas, policies and disabled names as text',
     .waitFor();
   await row('quotas', /principal billing\s*3 of 10/).waitFor();
   await row('quotas', /each other principal\s*2 of 50/).waitFor();
-  t.match(await textOf(row('policies', printable(ODD))), /1m 30s\s+0/);
+  t.match(await textOf(row('policies', printable(ODD))), /1m30s\s+0/);
   t.match(await textOf(row('disabled-names', printable(ODD))), /<i>me\s+<script>why/);
   t.equal(await page.locator('main :is(script, img, i)').count(), 0);
   await show('access');
-  t.match(await textOf(row('principals', 'mail')), /shop\s+jobs\s+any.*5d \d+h left.*2\s+0\s+1/s);
+  t.match(await textOf(row('principals', 'mail')), /shop\s+jobs\s+any.*5d\d+h left.*2\s+0\s+1/s);
   t.match(await textOf(row('roles', /^jobs/)), 'lock on jobs/…');
 
   await show('locks?lock=jobs/mail/0');
@@ -110,7 +110,7 @@ t.test('the certificates show their time left, and a CA that has expired', async
     await route.fulfill({ json: { ...json, members } });
   });
   await show('access');
-  t.match(await textOf(page.locator('#certificates')), /90d \d+h left.*expired 2d.*its CA has/s);
+  t.match(await textOf(page.locator('#certificates')), /90d\d+h left.*expired \d\dh.*its CA has/s);
   await page.unrouteAll({ behavior: 'wait' });
 });
 

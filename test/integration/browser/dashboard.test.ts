@@ -62,7 +62,7 @@ test('the overview shows health, events with their time, and current figures', a
   await page.locator('#up.good').getByText('1 of 1 up').waitFor();
   await page.waitForSelector('#live.good');
   const row = await textOf(page.locator('#nodes tbody tr'));
-  t.match(row, /up\s+leader\s+\d+ entr\w+\s+[\d.]+ [MGT]iB.*\d+\.\d+\.\d+.*127\.0\.0\.1:\d+/s);
+  t.match(row, /up\s+leader\s+\d+ entr\w+\s+[\d.]+[MGT]iB.*\d+\.\d+\.\d+.*127\.0\.0\.1:\d+/s);
   await page.locator('.totals').getByText('10,008').waitFor();
   await waitFor('a latency of the binary protocol', async () => {
     await worker.withLock('live/one', () => undefined);
@@ -101,7 +101,7 @@ test('pages, sorting and search cover all locks, and the address keeps them', as
   await page.goBack();
   await listed('zone/soonest', '1–50 of 10,008');
   t.equal(await page.locator('#search').inputValue(), '');
-  t.match(await textOf(page.locator('#locks tbody tr').nth(1)), /\b(\d\dm( \d+s)?|1h)\b/);
+  t.match(await textOf(page.locator('#locks tbody tr').nth(1)), /\b(\d\dm(\d+s)?|1h)\b/);
 });
 
 test('a lock opens beside the list, with its client, queue and explanation', async (t) => {

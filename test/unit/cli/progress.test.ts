@@ -13,8 +13,8 @@ import { matchExactly } from '../../repo/match-exactly.js';
 const FETCH: Progress = { step: 'fetching', unit: 'bytes', done: 3 << 19, total: 6 << 20 };
 
 t.test('a narrower terminal loses the bar, then the amount, and never wraps', async (t) => {
-  t.equal(formatProgress(FETCH, 77), 'fetching  [#####---------------]  25%  1.5 MiB of 6.0 MiB');
-  t.equal(formatProgress(FETCH, 40), 'fetching  25%  1.5 MiB of 6.0 MiB');
+  t.equal(formatProgress(FETCH, 77), 'fetching  [#####---------------]  25%  1.5MiB of 6MiB');
+  t.equal(formatProgress(FETCH, 40), 'fetching  25%  1.5MiB of 6MiB');
   t.equal(formatProgress(FETCH, 20), 'fetching  25%');
   t.equal(formatProgress(FETCH, 10), 'fetch  25%');
   const widths = Array.from({ length: 80 }, (_, width) => width);
@@ -23,7 +23,7 @@ t.test('a narrower terminal loses the bar, then the amount, and never wraps', as
 
 t.test('without a total there is no percentage', async (t) => {
   t.equal(formatProgress({ step: 'a', unit: 'locks', done: 12_345 }, 77), 'a  12,345 locks');
-  t.equal(formatProgress({ step: 'a', unit: 'bytes', done: 0, total: 0 }, 77), 'a  0 B of 0 B');
+  t.equal(formatProgress({ step: 'a', unit: 'bytes', done: 0, total: 0 }, 77), 'a  0B of 0B');
   t.equal(formatProgress({ step: 'wait\x1b[2J' }, 77), 'wait\\x1b[2J');
 });
 

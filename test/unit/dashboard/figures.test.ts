@@ -1,23 +1,11 @@
 /** What the dashboard computes without a browser: formats, rates, quantiles and rights. */
 import t from 'tap';
-import {
-  counted,
-  formatBytes,
-  formatDateTime,
-  formatDuration,
-  formatTime,
-} from '../../../src/dashboard/format.js';
+import { formatDateTime, formatTime } from '../../../src/dashboard/format.js';
 import { quantileOf, sampleBetween } from '../../../src/dashboard/overview/samples.js';
 import { INCLUDED_IN } from '../../../src/dashboard/rights.js';
 import { GRANTABLE_VERBS, VERB_ROWS } from '../../../src/schema/verbs.js';
+import { counted } from '../../../src/views/format.js';
 import { matchExactly } from '../../repo/match-exactly.js';
-
-t.test('durations have their two greatest units, and sizes three digits', async (t) => {
-  const durations = [-5, 999, 4_250, 59_999, 60_000, 3_594_100, 3_659_000, 183_600_000];
-  const shown = ['0ms', '999ms', '4.2s', '59s', '1m', '59m 54s', '1h', '2d 3h'];
-  t.strictSame(durations.map(formatDuration), shown);
-  t.strictSame([0, 1 << 20, 75_600_000_000].map(formatBytes), ['0 B', '1 MiB', '70.4 GiB']);
-});
 
 t.test('a time has its date unless that is today', async (t) => {
   const at = (day: number): number => new Date(2026, 2, day, 14, 3, 9).getTime();

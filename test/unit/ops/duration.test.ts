@@ -1,6 +1,7 @@
 import t from 'tap';
-import { formatDuration, parseDuration } from '../../../src/ops/terminal/duration.js';
+import { parseDuration } from '../../../src/ops/terminal/duration.js';
 import { OptionError } from '../../../src/ops/terminal/option-error.js';
+import { formatDuration } from '../../../src/views/format.js';
 import { fc } from '../../repo/fast-check.js';
 
 t.test('durations with a unit are read as whole milliseconds', async (t) => {
@@ -70,6 +71,8 @@ t.test('durations are written for people', async (t) => {
     [60_000, '1m'],
     [200_000, '3m20s'],
     [7_500_000, '2h5m'],
+    [91_800_000, '25h30m'],
+    [2_635_300_000, '30d12h'],
   ];
   for (const [ms, text] of cases) t.equal(formatDuration(ms), text);
 });

@@ -114,7 +114,7 @@ export const PRIMITIVES: readonly (readonly [string, Situation])[] = [
         g.wait(1_000);
         return [];
       },
-      says: /no grant for 2\d\.\d s more.*force-release --any jobs\/a --reason/i,
+      says: /no grant for 2[\d.]+s more.*force-release --any jobs\/a --reason/i,
     },
   ],
   [
@@ -136,7 +136,7 @@ export const PRIMITIVES: readonly (readonly [string, Situation])[] = [
         g.take('r', { holdMsMax: 40_000, holdMsMin: 9_000, lockDelayMs: 5_000 });
         return [];
       },
-      says: /whether or not it is.*minimum hold lasts.*delay of 5\.0 s.*maximum hold in \d/i,
+      says: /whether or not it is.*minimum hold lasts.*delay of 5s.*maximum hold in \d/i,
     },
   ],
   [

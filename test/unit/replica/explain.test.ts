@@ -30,7 +30,7 @@ const SITUATIONS: readonly (readonly [string, Situation])[] = [
         g.acquire('r');
         return [];
       },
-      says: /ends in \d+\.\d s unless it is renewed[\s\S]*release, or \d+\.\d s without a renewal/,
+      says: /ends in [\d.]+[ms] unless it is renewed[\s\S]*release, or [\d.]+[ms] without a renewal/,
     },
   ],
   [
@@ -43,7 +43,7 @@ const SITUATIONS: readonly (readonly [string, Situation])[] = [
         g.acquire('w2', 60_000, 30_000);
         return [];
       },
-      says: /2 waiting; the first queued with revision 2, and its wait expires in \d+\.\d s at/,
+      says: /2 waiting; the first queued with revision 2, and its wait expires in [\d.]+s at/,
     },
   ],
   [
@@ -488,7 +488,7 @@ t.test('causes that last for less than one entry are explained too', async (t) =
   const grace = { fields: [null, [], null, null, ...rest], clusterTimeMs: 5_000 };
   matchExactly(t, explanationOf(grace as unknown as Reply, LOCK), {
     cause: 'grace',
-    frees: /^the end of the grace period in 2\.0 s, or holdfast admin shorten-grace$/,
+    frees: /^the end of the grace period in 2s, or holdfast admin shorten-grace$/,
   });
   t.equal(of([row(null, 0), [], null, null]), 'free');
   t.equal(of([null, [[8, 2, LOCK, 7, 0, 5, 1, 2_000]], null, null]), 'free_forced');

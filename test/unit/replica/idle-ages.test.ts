@@ -14,7 +14,7 @@ t.test('explain and audit count the time of an idle cluster', async (t) => {
   node.pass(178_000);
   t.equal(node.log.length, entries, 'it is idle');
   const reply = node.root.call(operationOf(Commands.Explain, { name: 'a' }));
-  t.match(String(explanationOf(reply, 'a')['says']), /Last event: ended .*, 3 min ago/);
+  t.match(String(explanationOf(reply, 'a')['says']), /Last event: ended .*, 3m\S* ago/);
   const page = node.root.call(operationOf(Commands.Audit, { revision: 1 }));
   t.equal(Math.round((page.clusterTimeMs - released) / 1_000), 180);
 });

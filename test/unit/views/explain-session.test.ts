@@ -115,7 +115,7 @@ t.test('a live session is explained from the locks that it holds and waits for',
     'It holds a with token 1.',
     'It holds c with token 5.',
     'It waits for b, number 2 of 2 in the queue.',
-    'It lives for 30.0 s more at least, longer when it is renewed.',
+    'It lives for 30s more at least, longer when it is renewed.',
   ]);
   t.end();
 });
@@ -125,7 +125,7 @@ t.test('a session’s end is explained by its leases, its waits or an operator',
     [
       [HELD, { kind: Ended, token: 1, cause: LeaseEnd.SessionExpired }],
       'session_expired',
-      /ran out\. It ended with revision 2, 3\.0 s ago\.$/,
+      /ran out\. It ended with revision 2, 3s ago\.$/,
     ],
     [[HELD, { kind: Ended, token: 1, cause: LeaseEnd.SessionClosed }], 'session_closed', /closed/],
     [
@@ -143,7 +143,7 @@ t.test('a session’s end is explained by its leases, its waits or an operator',
         { kind: Expelled, cause: LeaseEnd.Forced, by: MINE, said: ['ops@b', 'its host is gone'] },
       ],
       'session_expelled',
-      /revision 3, 3\.0 s ago, by ops@b: its host is gone\.$/,
+      /revision 3, 3s ago, by ops@b: its host is gone\.$/,
     ],
   ];
   for (const [events, cause, says] of cases) {
