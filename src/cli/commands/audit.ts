@@ -21,7 +21,7 @@ import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { anyText, FILE, optional, toggle } from '../../ops/terminal/flag-rows.js';
 import { parseWhole } from '../../ops/terminal/flag-values.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
-import { stopSignal, stopWithReader } from '../../ops/terminal/shutdown.js';
+import { stopSignal } from '../../ops/terminal/shutdown.js';
 import { LITERAL, refusePattern } from '../patterns.js';
 
 const ATTEMPTS_DEFAULT = '5';
@@ -83,7 +83,6 @@ async function show(input: CommandInput): Promise<number> {
   const { pages, addresses } = openSource(cluster, signal);
   const layout = new LayoutWatch(cluster, () => addresses.all);
   const isFollowing = input.flag('follow');
-  if (isFollowing) stopWithReader();
   const limit = parseWhole('--count', input.text('count') ?? '0', 0, Number.MAX_SAFE_INTEGER);
   try {
     const waitMs = isFollowing ? WAIT_MS : 0;

@@ -15,7 +15,7 @@ import { formatEvent } from '../../ops/terminal/event-text.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { parseWhole } from '../../ops/terminal/flag-values.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
-import { stopSignal, stopWithReader } from '../../ops/terminal/shutdown.js';
+import { stopSignal } from '../../ops/terminal/shutdown.js';
 import { EVENT_ROW } from '../../schema/rows/event-rows.js';
 import { MAIN } from '../../schema/shards/layout.js';
 import { viewJson } from '../../views/row-json.js';
@@ -29,7 +29,6 @@ export async function follow(
   work: (client: Client) => Promise<void>,
 ): Promise<number> {
   const signal = stopSignal();
-  stopWithReader();
   const { withClient } = await import('../../ops/cluster/client-holder.js');
   try {
     await withClient(readClusterOptions(input), needs, work, signal);

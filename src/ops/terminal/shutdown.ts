@@ -4,8 +4,6 @@
  * A command that has to clean up asks for a stop signal and gets CLEANUP_MS to do so. Other
  * commands keep the default action of every signal.
  */
-import { spawn } from 'node:child_process';
-import { fstatSync } from 'node:fs';
 
 /** After this the cluster is no longer waited for; a lease or a wait then ends by its TTL. */
 export const CLEANUP_MS = 2_000;
@@ -31,24 +29,6 @@ export function untilStopped(): AbortSignal {
   const controller = new AbortController();
   for (const signal of STOP_SIGNALS) process.once(signal, () => controller.abort());
   return controller.signal;
-}
-
-/**
- * Stops the command when the reader of standard output has gone, even if nothing is written.
- *
- * Node cannot poll the writing end of a pipe. GNU tail does, and dies of SIGPIPE. With any other
- * tail the command ends at its next write.
- */
-export function stopWithReader(): void {
-  if (!fstatSync(1).isFIFO()) return;
-  // It is passed as descriptor 3, because Node would make it blocking as descriptor 1.
-  const script = `exec tail --pid=${process.pid} -f /dev/null >&3`;
-  const tail = spawn('/bin/sh', ['-c', script], { stdio: ['ignore', 'ignore', 'ignore', 1] });
-  tail.on('error', () => undefined).unref();
-  tail.once('exit', (_status, signal) => {
-    if (signal === 'SIGPIPE') requestStop();
-  });
-  process.once('exit', () => tail.kill('SIGKILL'));
 }
 
 /** Stops a command that has asked for the stop signal. Any other command runs to its end. */

@@ -256,12 +256,6 @@ t.test('unlike under flock', async (t) => {
     t.equal(await outputOf(t, script), '0 done\n127\n SYSTEM: ENOSPC\n1\n');
   });
 
-  await t.test('a quiet watch ends when its reader has gone', async (t) => {
-    const script = `for words in 'watch q' 'audit --follow --prefix q' 'elect q --observe'
-      do timeout 60 holdfast $words | true; echo \${PIPESTATUS[0]}; done`;
-    t.equal(await outputOf(t, script), '0\n0\n0\n');
-  });
-
   await t.test('a lock name that is not UTF-8 is refused', async (t) => {
     t.equal(await outputOf(t, `locked $'caf\\xe9' echo ran; echo $?`), '64\n');
   });
