@@ -15,8 +15,7 @@ const ENTRIES = ['client/index', 'guards/index', 'testing/index'];
 const OPTIONS = {
   ...EACH_FILE_ALONE,
   module: 'commonjs',
-  // The two compilers allow no common value with CommonJS, so each takes its default.
-  moduleResolution: null,
+  moduleResolution: 'bundler',
   verbatimModuleSyntax: false,
   esModuleInterop: true,
   removeComments: true,

@@ -1,7 +1,4 @@
-/**
- * Runs the TypeScript compiler. That is the native TypeScript 7 where it has a binary that starts,
- * and otherwise TypeScript 5, which is slower but takes the same options and runs on any platform.
- */
+/** Runs the native TypeScript compiler. */
 
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
@@ -9,8 +6,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { root } from './project.mjs';
 
-const NATIVE = path.join(root, 'node_modules/typescript-native/bin/tsc');
-const PORTABLE = path.join(root, 'node_modules/typescript/bin/tsc');
+const COMPILER = path.join(root, 'node_modules/typescript-native/bin/tsc');
 const OUTPUT_BYTES_MAX = 256 << 20;
 
 /** Compiler options with which each file is compiled by itself, without reading its imports. */
@@ -21,17 +17,6 @@ export class SourceError extends Error {
   code = 'SOURCE_ERROR';
 }
 
-/** @type {string | undefined} */
-let chosen;
-
-/** @returns {string} the script that starts the compiler */
-function chooseCompiler() {
-  if (spawnSync(process.execPath, [NATIVE, '--version']).status === 0) return NATIVE;
-  const platform = `${process.platform}-${process.arch}`;
-  console.error(`holdfast: no native compiler runs on ${platform}; using the slower TypeScript 5`);
-  return PORTABLE;
-}
-
 /**
  * Throws a SourceError with the compiler's output if it fails.
  *
@@ -39,8 +24,7 @@ function chooseCompiler() {
  * @param {string[]} flags
  */
 function runCompiler(project, ...flags) {
-  chosen ??= chooseCompiler();
-  const words = [chosen, '--project', project, '--pretty', 'false', ...flags];
+  const words = [COMPILER, '--project', project, '--pretty', 'false', ...flags];
   const { status, signal, error, stdout, stderr } = spawnSync(process.execPath, words, {
     cwd: root,
     encoding: 'utf8',

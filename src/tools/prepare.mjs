@@ -12,7 +12,7 @@ import { buildAndCheck, buildIfStale } from './build.mjs';
 import { installMissing, root } from './project.mjs';
 
 if (process.env.HOLDFAST_PREPARE === 'skip') process.exit(0);
-const TOOLS = ['typescript', 'es-module-lexer'];
+const TOOLS = ['typescript-native', 'es-module-lexer'];
 if (!TOOLS.every((name) => fs.existsSync(path.join(root, 'node_modules', name)))) {
   // For `npm install -g git+…`, npm links its temporary clone into the global directory instead of
   // installing the compiler, and then unpacks the dependencies over that link.

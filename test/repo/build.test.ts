@@ -1,4 +1,4 @@
-/** The build scripts, run on a project of a few files, with each of the two compilers. */
+/** The build scripts, run on a project of a few files. */
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
@@ -30,8 +30,7 @@ const SOURCES = {
 const THROW = /at fail \(.*\/src\/client\/index\.ts:6:42\)\n.*\/src\/cli\/main\.ts:3:1/;
 const TYPE_ERROR = /src\/wrong\.ts\(1,14\): error TS2322/;
 
-/** Without `hasBinary`, it is installed as npm does on a platform without a native compiler. */
-function smallProject(t: Test, hasBinary: boolean) {
+function smallProject(t: Test) {
   const cwd = fs.realpathSync(scratchDirectory(t));
   const inside = (file: string) => path.join(cwd, file);
   const write = (file: string, text: string) => {
@@ -44,7 +43,7 @@ function smallProject(t: Test, hasBinary: boolean) {
   for (const file of [...COPIED, 'src/tools', ...launcher]) {
     fs.cpSync(projectFile(file), inside(file), { recursive: true });
   }
-  for (const name of hasBinary ? [...LINKED, '@typescript'] : LINKED) {
+  for (const name of [...LINKED, '@typescript']) {
     fs.symlinkSync(projectFile(`node_modules/${name}`), inside(`node_modules/${name}`));
   }
   const run = (program: string, ...words: string[]) =>
@@ -54,35 +53,32 @@ function smallProject(t: Test, hasBinary: boolean) {
   return { inside, write, node, npm };
 }
 
-for (const hasBinary of [true, false]) {
-  t.test(`the build works ${hasBinary ? 'with' : 'without'} the native compiler`, async (t) => {
-    const { inside, write, node } = smallProject(t, hasBinary);
-    write('src/wrong.ts', 'export const wrong: string = 1;');
-    write('dist/gone.js', '');
-    const start = node('src/tools/start.mjs');
-    t.equal(start.stdout, 'started\n', 'a start checks no types');
-    t.match(start.stderr, /holdfast: compiling.*holdfast: starting/s);
-    t.equal(start.stderr.includes('using the slower TypeScript 5'), !hasBinary);
-    t.match(start.stderr, THROW, 'a stack trace has the lines and columns of the source');
-    t.notMatch(node('src/tools/start.mjs').stderr, 'compiling', 'the next start builds nothing');
-    t.notOk(fs.existsSync(inside('dist/gone.js')), 'an output without a source is deleted');
+t.test('the build makes modules, maps and CommonJS, and only a check reads types', async (t) => {
+  const { inside, write, node } = smallProject(t);
+  write('src/wrong.ts', 'export const wrong: string = 1;');
+  write('dist/gone.js', '');
+  const start = node('src/tools/start.mjs');
+  t.equal(start.stdout, 'started\n', 'a start checks no types');
+  t.match(start.stderr, /holdfast: compiling.*holdfast: starting/s);
+  t.match(start.stderr, THROW, 'a stack trace has the lines and columns of the source');
+  t.notMatch(node('src/tools/start.mjs').stderr, 'compiling', 'the next start builds nothing');
+  t.notOk(fs.existsSync(inside('dist/gone.js')), 'an output without a source is deleted');
 
-    const required = (entry: string, name: string) =>
-      node('-p', `require('./dist/cjs/${entry}/index.js').${name}`).stdout;
-    fs.rmSync(inside('dist/guards/marks.sql'));
-    t.equal(required('guards', 'SQL'), 'SELECT $$1$$;\n');
-    t.match(required('testing', 'URL'), /\/dist\/testing\/index\.js\n/);
-    t.ok(fs.existsSync(inside('dist/cjs/client/two.d.ts')));
-    t.notOk(fs.existsSync(inside('dist/cjs/cli')), 'CommonJS has only what the entries load');
+  const required = (entry: string, name: string) =>
+    node('-p', `require('./dist/cjs/${entry}/index.js').${name}`).stdout;
+  fs.rmSync(inside('dist/guards/marks.sql'));
+  t.equal(required('guards', 'SQL'), 'SELECT $$1$$;\n');
+  t.match(required('testing', 'URL'), /\/dist\/testing\/index\.js\n/);
+  t.ok(fs.existsSync(inside('dist/cjs/client/two.d.ts')));
+  t.notOk(fs.existsSync(inside('dist/cjs/cli')), 'CommonJS has only what the entries load');
 
-    t.match(node('src/tools/exec.mjs', 'src/cli/main.ts').stderr, THROW, 'dist-test maps too');
-    const checked = node('src/tools/check-types.mjs', 'tsconfig.json');
-    matchExactly(t, checked, { status: 1, stderr: TYPE_ERROR });
-  });
-}
+  t.match(node('src/tools/exec.mjs', 'src/cli/main.ts').stderr, THROW, 'dist-test maps too');
+  const checked = node('src/tools/check-types.mjs', 'tsconfig.json');
+  matchExactly(t, checked, { status: 1, stderr: TYPE_ERROR });
+});
 
 t.test('a type error fails a build and every package, even if dist is current', async (t) => {
-  const { write, npm } = smallProject(t, true);
+  const { write, npm } = smallProject(t);
   t.equal(npm('run', 'build').status, 0);
   write('src/wrong.ts', 'export const wrong: string = 1;');
   for (const command of ['run build', 'run release', 'run pack:client', 'pack']) {
@@ -91,7 +87,7 @@ t.test('a type error fails a build and every package, even if dist is current', 
 });
 
 t.test('a source that cannot be compiled is named, and nothing starts', async (t) => {
-  const { write, node } = smallProject(t, true);
+  const { write, node } = smallProject(t);
   for (const [text, stderr] of [
     ['export const = ;', /src\/wrong\.ts\(1,\d+\): error TS1/],
     ['export let count = 0;', /src\/wrong\.ts: export a constant, not the variable count/],
@@ -104,7 +100,7 @@ t.test('a source that cannot be compiled is named, and nothing starts', async (t
 });
 
 t.test('after an edit, only that file is compiled for the tests', async (t) => {
-  const { inside, write, node } = smallProject(t, true);
+  const { inside, write, node } = smallProject(t);
   t.match(node('src/tools/exec.mjs', 'src/cli/main.ts').stderr, 'Error: 2');
   const writtenMs = () => fs.statSync(inside('dist-test/src/cli/main.js')).mtimeMs;
   const before = writtenMs();
@@ -116,7 +112,7 @@ t.test('after an edit, only that file is compiled for the tests', async (t) => {
 });
 
 t.test('a file that is saved while the compiler runs is compiled the next time', async (t) => {
-  const { write, node } = smallProject(t, true);
+  const { write, node } = smallProject(t);
   // The compiler's scratch directory is removed before any output is written.
   const editor = `import fs from 'node:fs';
     const { rmSync } = fs;
