@@ -70,3 +70,12 @@ export function holdfastCommand(
   else if (operand !== null) words.unshift(shellWord(operand));
   return ['holdfast', command, ...words].join(' ');
 }
+
+/** Word processors and web pages turn quotes into the curly ones. */
+const QUOTED = /^(?:"([^"]*)"|'([^']*)'|[“”„]([^“”„]*)[“”]|[‘’]([^‘’]*)[‘’])$/;
+
+/** `text` without white space, a byte order mark and one pair of quotes around it. */
+export function unquoted(text: string): string {
+  const [, ...inner] = QUOTED.exec(text.trim()) ?? [];
+  return (inner.find((each) => each !== undefined) ?? text).trim();
+}

@@ -1,4 +1,5 @@
 /** `holdfast profile set|use|list|remove`: stores the flags that reach a cluster under a name. */
+
 import { statSync } from 'node:fs';
 import path from 'node:path';
 import { readClusterOptions } from '../../ops/cluster/cluster-options.js';
@@ -12,7 +13,8 @@ import type {
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { formatTable } from '../../ops/terminal/output.js';
-import { typedPath, unquoted } from '../../ops/terminal/typed-value.js';
+import { typedPath } from '../../ops/terminal/typed-value.js';
+import { unquoted } from '../../views/shell-quote.js';
 import { editProfiles } from '../profiles/profile-edit.js';
 import {
   PROFILE_FLAGS,

@@ -1,4 +1,5 @@
 /** `holdfast settings get|set`: reads and changes the replicated settings of a running cluster. */
+
 import { SETTING_NAMES } from '../../client/access/settings.js';
 import type { SettingValues } from '../../client/index.js';
 import {
@@ -11,7 +12,7 @@ import { parseSetting } from '../../ops/terminal/flag-values.js';
 import { nearestName } from '../../ops/terminal/nearest-name.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { formatTable } from '../../ops/terminal/output.js';
-import { unquoted } from '../../ops/terminal/typed-value.js';
+import { unquoted } from '../../views/shell-quote.js';
 import { CHANGE_OPTIONS, changing, printChange, reading } from '../access/access-command.js';
 
 function readName(text: string): keyof SettingValues {

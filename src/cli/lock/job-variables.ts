@@ -1,9 +1,11 @@
 /** The variables through which a job reaches the cluster in the same way as `holdfast lock`. */
+
 import { statSync } from 'node:fs';
 import path from 'node:path';
 import { replacedVariables } from '../../ops/cluster/credentials.js';
 import type { CommandInput } from '../../ops/terminal/command.js';
-import { typedPath, unquoted } from '../../ops/terminal/typed-value.js';
+import { typedPath } from '../../ops/terminal/typed-value.js';
+import { unquoted } from '../../views/shell-quote.js';
 import { NO_PROFILE } from '../profiles/profile-file.js';
 
 /**

@@ -1,8 +1,10 @@
 /** Reads one profile as people write it, with the spellings of the node's configuration file. */
+
 import { homedir } from 'node:os';
 import path from 'node:path';
 import { CLUSTER_OPTIONS, type OptionSpec } from '../../ops/terminal/command.js';
-import { existsAsWritten, unquoted } from '../../ops/terminal/typed-value.js';
+import { existsAsWritten } from '../../ops/terminal/typed-value.js';
+import { unquoted } from '../../views/shell-quote.js';
 import { isPath, normalName, plainText, suggestName, switchOf } from '../serve/given.js';
 
 /** The values of flags by their names. A switch is 'true'. */

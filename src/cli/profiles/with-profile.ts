@@ -4,10 +4,11 @@
  * A flag always overrides the profile. A variable overrides it too, unless `--profile` named it.
  * Without that flag, the profile's credentials are sent only to its own endpoints.
  */
+
 import { parseEndpointList } from '../../ops/cluster/cluster-options.js';
 import type { CommandInput } from '../../ops/terminal/command.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
-import { unquoted } from '../../ops/terminal/typed-value.js';
+import { unquoted } from '../../views/shell-quote.js';
 import { formatEndpoint } from '../../wire/client/transport.js';
 import { type Profile, readEntry } from './profile-entry.js';
 import {

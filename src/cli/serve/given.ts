@@ -1,9 +1,11 @@
 /** The values of `serve`'s flags as a user gave them, each with its source, and their spellings. */
+
 import type { OptionSpec } from '../../ops/terminal/command.js';
 import type { FlagInput } from '../../ops/terminal/flag-rows.js';
 import { nearestName } from '../../ops/terminal/nearest-name.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
-import { inDigits, typedPath, unquoted } from '../../ops/terminal/typed-value.js';
+import { inDigits, typedPath } from '../../ops/terminal/typed-value.js';
+import { unquoted } from '../../views/shell-quote.js';
 
 /** A value, or one element of a list. A switch is 'true' or 'false'. */
 export interface Given {

@@ -5,13 +5,13 @@
 
 import { ClusterPin } from '../../client/connection/cluster-pin.js';
 import { splitEndpoints } from '../../client/connection/endpoints.js';
+import { unquoted } from '../../views/shell-quote.js';
 import type { Endpoint } from '../../wire/client/transport.js';
 import { BASE_PORT_DEFAULT, LOCAL_NODES, localNodes } from '../local-cluster/layout.js';
 import type { CommandInput, OptionSpec, ShardChoice } from '../terminal/command.js';
 import { parseDuration } from '../terminal/duration.js';
 import { parseEndpoint, parseWhole } from '../terminal/flag-values.js';
 import { OptionError } from '../terminal/option-error.js';
-import { unquoted } from '../terminal/typed-value.js';
 import { type CommandCredentials, readCredentials } from './credentials.js';
 
 const TIMEOUT_DEFAULT = '10s';

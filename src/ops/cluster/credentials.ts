@@ -17,9 +17,10 @@ import {
 } from '../../net/tls/pem.js';
 import { normalizePem } from '../../net/tls/pem-text.js';
 import { readSmallFile, whyUnreadable } from '../../storage/small-file.js';
+import { unquoted } from '../../views/shell-quote.js';
 import type { CommandInput } from '../terminal/command.js';
 import { OptionError } from '../terminal/option-error.js';
-import { typedPath, unquoted } from '../terminal/typed-value.js';
+import { typedPath } from '../terminal/typed-value.js';
 import { TokenCommand } from './token-command.js';
 
 export const TOKEN_FLAGS = ['auth-token-file', 'auth-token-command'];

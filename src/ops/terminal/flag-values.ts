@@ -13,6 +13,7 @@ import {
   type Settings,
 } from '../../schema/settings.js';
 import { millisecondsOf } from '../../views/durations.js';
+import { unquoted } from '../../views/shell-quote.js';
 import {
   type Endpoint,
   parseEndpoint as endpointOf,
@@ -20,7 +21,7 @@ import {
   PORT_MAX,
 } from '../../wire/client/transport.js';
 import { OptionError, type OptionErrors, orFirstError } from './option-error.js';
-import { inDigits, unquoted } from './typed-value.js';
+import { inDigits } from './typed-value.js';
 
 /** A host without a port. A bare number is more likely a port than a host. */
 const HOST_ALONE = /^(?!\d+$)([\w.-]+|\[[^\]]+\])$/;

@@ -5,21 +5,14 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { homedir } from 'node:os';
 import path from 'node:path';
+import { unquoted } from '../../views/shell-quote.js';
 import { OptionError } from './option-error.js';
 
-/** Word processors and web pages turn quotes into the curly ones. */
-const QUOTED = /^(?:"([^"]*)"|'([^']*)'|[“”„]([^“”„]*)[“”]|[‘’]([^‘’]*)[‘’])$/;
 /** Whole numbers as programs write them: 100_000, 100000.0 and 1e+06. */
 const OTHER_WHOLE = /^(\d{1,3}(_\d{3})+|\d+\.0|\d+(\.\d+)?e\+?\d{1,2})$/i;
 
 /** In a path, this stands for the node's id, so that all nodes can have the same file. */
 export const NODE_ID_PLACEHOLDER = '{node-id}';
-
-/** `text` without white space, a byte order mark and one pair of quotes around it. */
-export function unquoted(text: string): string {
-  const [, ...inner] = QUOTED.exec(text.trim()) ?? [];
-  return (inner.find((each) => each !== undefined) ?? text).trim();
-}
 
 /** A whole number in decimal digits. Any other text is returned unchanged. */
 export function inDigits(text: string): string {

@@ -1,6 +1,11 @@
-/** Chooses the proxy for a URL from HTTPS_PROXY, HTTP_PROXY and NO_PROXY. */
+/**
+ * Chooses the proxy for a URL from HTTPS_PROXY, HTTP_PROXY and NO_PROXY. proxy-from-env would
+ * silently change a node's route: it ignores HTTP_PROXY for HTTPS, and in NO_PROXY it matches
+ * neither `10.0.0.0/8` nor the subdomains of `corp.example`.
+ */
 import { BlockList, isIP } from 'node:net';
 import { isLoopback } from '../../../net/dial.js';
+import { unquoted } from '../../../views/shell-quote.js';
 
 const PROXY_VARIABLES = ['https_proxy', 'HTTPS_PROXY', 'http_proxy', 'HTTP_PROXY'];
 const EXEMPTION_VARIABLES = ['no_proxy', 'NO_PROXY'];
@@ -16,9 +21,7 @@ export function hostOf({ hostname }: URL): string {
 }
 
 function firstSet(names: readonly string[], environment: NodeJS.ProcessEnv): [string, string] {
-  // `docker --env-file` passes quotes on.
-  const unquoted = (text = ''): string => text.trim().replace(/^(["'])(.*)\1$/, '$2');
-  const all = names.map((name): [string, string] => [name, unquoted(environment[name])]);
+  const all = names.map((name): [string, string] => [name, unquoted(environment[name] ?? '')]);
   return all.find(([, value]) => value !== '') ?? ['', ''];
 }
 
