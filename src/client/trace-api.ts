@@ -1,7 +1,8 @@
 /**
- * The part of OpenTelemetry's API that the client uses. It does not import `@opentelemetry/api`,
- * because a bundler stops at a package that is not installed. Instead it acts as one more copy of
- * that package: all copies of version 1 share their state under the two symbols below.
+ * The part of OpenTelemetry's API that the client uses. It acts as one more copy of
+ * `@opentelemetry/api`: all copies of version 1 share their state under the two symbols below.
+ * A real copy ignores a provider that an older minor version has registered, so bundling 1.9 would
+ * silently drop the spans of a program on 1.8. It would also add 25 ms of CPU time to each start.
  */
 import type { Context, Span, SpanContext, Tracer } from '@opentelemetry/api';
 

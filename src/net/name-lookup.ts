@@ -4,6 +4,7 @@
  * Every connection looks its name up, so that it sees a changed record. If the lookup fails or is
  * slow, the connection uses the last good answer. That is safe, because a handshake checks who has
  * answered. A lookup outlives the attempt that started it, and later attempts join it.
+ * With `dns.lookup` alone, an election during an outage of DNS would end every lease.
  */
 import dns from 'node:dns';
 import { isIP } from 'node:net';

@@ -3,7 +3,8 @@
  *
  * That library asks them in turn and waits five seconds for a dead one, and libuv runs only two of
  * its lookups at a time. The queries here need no thread. They follow /etc/hosts and the search
- * list, so that they find what the library will find.
+ * list, so that they find what the library will find. Node's Resolver applies neither, so both
+ * files are read here. Without this, a dead first name server outlasts the deadline of `connect`.
  */
 import dns from 'node:dns';
 import fs from 'node:fs';

@@ -1,9 +1,9 @@
 /**
  * Writes log lines to standard output at once, so that the last line before a crash is not lost.
  *
- * It never waits for a reader. Lines that a slow reader has not taken are kept up to a bound.
- * Further ones are dropped, as are those that a full disk or a closed pipe refuses, and the first
- * line that can be written again says how many were.
+ * Unlike `pino.destination`, it never waits for a reader, because a full pipe must not stall Raft.
+ * Lines that a slow reader has not taken are kept up to a bound. Further ones are dropped, as are
+ * those that a full disk or a closed pipe refuses, and the next line says how many were.
  */
 import { constants, fstatSync, openSync, writeSync } from 'node:fs';
 import { isatty } from 'node:tty';

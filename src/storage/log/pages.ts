@@ -1,4 +1,7 @@
-/** The layout of the tree pages in LMDB's data format 2, and readers that validate each field. */
+/**
+ * The layout of the tree pages in LMDB's data format 2, and readers that validate each field. LMDB
+ * has no checksums and crashes the process on a bad page, so it cannot be used to find damage.
+ */
 import fs from 'node:fs';
 import { getU64 } from './u64.js';
 
