@@ -1,5 +1,6 @@
 /**
- * Makes text safe for a terminal, and builds commands that are safe to paste into a shell.
+ * Makes text safe for a terminal, builds commands that are safe to paste into a shell, and removes
+ * the quotes that no shell has removed from a value.
  *
  * Lock names, metadata and reasons come from any client, so none of them is shown unescaped.
  * This file imports nothing, so that a browser can load it for the dashboard.

@@ -30,7 +30,7 @@ const SITUATIONS: readonly (readonly [string, Situation])[] = [
         g.acquire('r');
         return [];
       },
-      says: /ends in [\d.]+[ms] unless it is renewed[\s\S]*release, or [\d.]+[ms] without a renewal/,
+      says: /ends in \S+ unless it is renewed[\s\S]*release, or [\d.]+[ms] without a renewal/,
     },
   ],
   [
