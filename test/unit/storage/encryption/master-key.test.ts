@@ -33,7 +33,7 @@ t.test('a key is accepted however it was saved', async (t) => {
 
 t.test('a raw key may begin like UTF-16, but text in UTF-16 is no raw key', async (t) => {
   const raw = Buffer.concat([Buffer.from('fffe4100', 'hex'), SECRET.subarray(4)]);
-  t.match(parseMasterKey(raw), { secret: new Uint8Array(raw) });
+  t.strictSame(Object(parseMasterKey(raw)).secret, new Uint8Array(raw));
   // The short texts fill 32 bytes, with and without the mark.
   for (const saved of [HEX, 'Zq8!kD3#pW6x-Tb', 'Zq8!kD3#pW6x-Tb1'].flatMap(inUtf16)) {
     t.match(parseMasterKey(saved), /^is UTF-16/);
