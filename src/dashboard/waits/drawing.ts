@@ -125,7 +125,9 @@ export function Drawing(shown: { group: Group; clients: ClientNames; pageWidth: 
   const { group, clients, pageWidth } = shown;
   const { nodes, edges } = group;
   const [pointedAt, setPointedAt] = useState<number | null>(null);
-  const layout = useMemo(() => layOut(group, pageWidth - 2 * MARGIN), [group, pageWidth]);
+  // Each refresh brings a new group, but only a new shape needs the layout, which can be slow.
+  const shape = `${nodes.length} ${edges.map(({ from, to }) => `${from}>${to}`)}`;
+  const layout = useMemo(() => layOut(group, pageWidth - 2 * MARGIN), [shape, pageWidth]);
   const [width, height] = [layout.width + 2 * MARGIN, layout.height + 2 * MARGIN];
   const scale = Math.min(1, Math.max(SCALE_MIN, pageWidth / width));
   const labels = nodes.map((node) => labelOf(node, clients));
