@@ -1,6 +1,7 @@
 /** Checks all Go in the repository, and runs the client's own tests, with the oldest Go. */
 import t from 'tap';
 import { readPage } from '../../docs/markdown.js';
+import { testFunctionLengths } from '../../repo/function-lengths.js';
 import { filesBelow, projectFile, projectRoot } from '../../repo/paths.js';
 import { run } from '../package/project.js';
 import { GO_ENVIRONMENT, testOldestGo } from './go-environment.js';
@@ -38,6 +39,8 @@ t.test('that check finds each kind of violation, and accepts the usual forms', a
   ];
   t.strictSame([...wrong, ...right].filter(isRefused), wrong);
 });
+
+testFunctionLengths(t, 'go', 'go', GO_ENVIRONMENT);
 
 t.test('go vet and go test of the client', async (t) => {
   await t.resolves(run(projectFile(GO), ['go', 'vet', './...'], GO_ENVIRONMENT));

@@ -74,6 +74,7 @@ export async function testJava(t: Test, checks: readonly string[], runs: [JavaRu
   cpSync(projectFile('loadtest/java'), path.join(module, 'src/bench'), { recursive: true });
   const resident = projectFile('test/soak/residents/java');
   cpSync(resident, path.join(module, 'src/soak'), { recursive: true });
+  cpSync(projectFile('test/repo/function-lengths'), `${module}/src/lengths`, { recursive: true });
   const build = [...checks, 'test-compile'];
   const built = maven(module, build, { version: runs[0].version });
   // Idle nodes use CPU time, so they start only after the build.

@@ -3,9 +3,11 @@
  * tests of virtual threads also run on Java 21.
  */
 import t from 'tap';
-import { OLDEST_JAVA, PINNING_JAVA } from '../../repo/java.js';
+import { testFunctionLengths } from '../../repo/function-lengths.js';
+import { javaHome, OLDEST_JAVA, PINNING_JAVA } from '../../repo/java.js';
 import { testJava } from './java-site.js';
 
+await testFunctionLengths(t, 'java', `${javaHome()}/bin/java`);
 await testJava(
   t,
   ['-Plint', 'spotless:check'],

@@ -1,5 +1,6 @@
 /** Checks all Python in the repository, and runs the client's own tests. */
 import t from 'tap';
+import { testFunctionLengths } from '../../repo/function-lengths.js';
 import { filesBelow, projectFile, projectRoot } from '../../repo/paths.js';
 import { toolPath } from '../cluster/programs.js';
 import { run, scratchDirectory } from '../package/project.js';
@@ -14,6 +15,8 @@ for (const words of [['check'], ['format', '--diff']]) {
     await t.resolves(run(projectRoot, [toolPath('ruff'), ...words, ...settings, ...pythonFiles]));
   });
 }
+
+testFunctionLengths(t, 'python', 'python3');
 
 t.test('mypy --strict', async (t) => {
   const cache = `--cache-dir=${scratchDirectory(t)}`;
