@@ -92,6 +92,28 @@ func TestACAAfterAByteOrderMarkIsTrusted(t *testing.T) {
 	wantError(t, client.Close(), nil)
 }
 
+func TestAFileInUTF16IsRefusedByName(t *testing.T) {
+	wide, good := t.TempDir()+"/wide", t.TempDir()+"/good"
+	wantError(t, os.WriteFile(good, []byte("\ufeffab\r\n"), 0o600), nil)
+	if token, err := (&Config{TokenFile: good}).loadToken(); token != "ab" {
+		t.Error(token, err)
+	}
+	for _, text := range []string{"a\x00", "\x00a", "\xff\xfea\x00", "\xfe\xff\x00a"} {
+		wantError(t, os.WriteFile(wide, []byte(text), 0o600), nil)
+		for _, config := range []Config{
+			{TokenFile: wide}, {CAFile: wide},
+			{CertFile: wide, KeyFile: good}, {CertFile: good, KeyFile: wide},
+		} {
+			config.Endpoints = []string{"127.0.0.1:1"}
+			_, err := Connect(background, config)
+			wantError(t, err, ErrBadRequest)
+			if !strings.Contains(err.Error(), wide+" is not UTF-8 text") {
+				t.Error(err)
+			}
+		}
+	}
+}
+
 func TestTheContextOfNestedWorkReadsTheClock(t *testing.T) {
 	node, client := start(t)
 	err := client.WithLock(background, "outer", func(ctx context.Context, outer *Lease) error {

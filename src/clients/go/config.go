@@ -266,6 +266,8 @@ func readText(file string) ([]byte, error) {
 	content, err := io.ReadAll(io.LimitReader(source, bytesMax+1))
 	if len(content) > bytesMax {
 		return nil, fmt.Errorf("%s is larger than %d MiB", file, bytesMax>>20)
+	} else if bytes.IndexByte(content, 0) >= 0 { // UTF-16 has zero bytes, with or without a mark.
+		return nil, fmt.Errorf("%s is not UTF-8 text; save it as UTF-8", file)
 	}
 	return bytes.ReplaceAll(content, []byte("\ufeff"), nil), err
 }

@@ -148,8 +148,10 @@ def _read_text(file: str) -> str:
     with Path(file).open("rb") as source:
         data = source.read(_FILE_BYTES_MAX + 1)
     if len(data) > _FILE_BYTES_MAX:
-        raise BadRequest(f"it is larger than {_FILE_BYTES_MAX >> 20} MiB")
-    return data.decode("utf-8-sig")
+        raise BadRequest(f"{file} is larger than {_FILE_BYTES_MAX >> 20} MiB")
+    if 0 in data:  # UTF-16 has zero bytes, with or without a mark.
+        raise BadRequest(f"{file} is not UTF-8 text; save it as UTF-8")
+    return data.decode("utf-8-sig", "replace")
 
 
 def _file(what: str, given: object) -> str | None:
@@ -163,6 +165,8 @@ def _file(what: str, given: object) -> str | None:
 
 
 def _tls_context(ca: str | None, cert: str | None, key: str | None) -> ssl.SSLContext:
+    for file in filter(None, (ca, cert, key)):
+        _read_text(file)  # OpenSSL's error would name neither the file nor its encoding.
     try:
         context = ssl.create_default_context(cafile=ca)
     except ssl.SSLError as error:

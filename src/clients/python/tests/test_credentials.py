@@ -47,6 +47,21 @@ class Credentials(NodeTest):
             self.assertEqual(config.token.get(), "old")
         self.assertEqual(config.token.get(), "newer")
 
+    def test_a_file_in_utf_16_is_refused_by_name(self):
+        wide, good = self.file.with_name("wide"), self.file
+        good.write_bytes("\ufeffab\r\n".encode())
+        self.assertEqual(Config(self.node.url, {"token_file": good}).token.get(), "ab")
+        for encoding in ("utf-16", "utf-16-le", "utf-16-be"):
+            wide.write_text("ab", encoding)
+            for options in (
+                {"token_file": wide},
+                {"ca_file": wide},
+                {"cert_file": wide, "key_file": good},
+                {"cert_file": good, "key_file": wide},
+            ):
+                with self.assertRaisesRegex(holdfast.BadRequest, "wide is not UTF-8 text"):
+                    Config("127.0.0.1:1", options)
+
     def test_a_function_gives_the_token_of_each_request(self):
         tokens = iter(["bad token", "first", "second"])
         client = self.enterContext(holdfast.Client(self.node.url, token=lambda: next(tokens)))

@@ -99,6 +99,10 @@ final class Credentials {
       if (content.length > FILE_BYTES_MAX) {
         throw new IOException(file + " is larger than " + (FILE_BYTES_MAX >> 20) + " MiB");
       }
+      // UTF-16 has zero bytes, with or without a mark.
+      if (new String(content, UTF_8).contains("\0")) {
+        throw new IOException(file + " is not UTF-8 text; save it as UTF-8");
+      }
       return content;
     }
   }
