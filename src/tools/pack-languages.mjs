@@ -17,6 +17,8 @@ import { listFiles, readJson, root } from './project.mjs';
 
 const GO = 'src/clients/go';
 const PYTHON = 'src/clients/python';
+const BUILD_PYTHON = `import sys, flit_core.buildapi as flit
+print(flit.build_wheel(sys.argv[1]), flit.build_sdist(sys.argv[1]))`;
 export const PYTHON_NAME = /^[a-z\d]+([._-][a-z\d]+)*$/;
 
 /** @typedef {import('./go-module.mjs').GoModule | undefined} GoModule */
@@ -96,16 +98,22 @@ function releasedPython(name = 'holdfast', sourceUrl = undefined) {
 
 /** @type {(output: string, name?: string, sourceUrl?: string) => string[]} */
 function packPython(output, name, sourceUrl) {
+  const cwd = releasedPython(name, sourceUrl);
+  const venv = temporaryDirectory();
+  const python = path.join(venv, 'bin/python');
+  const [backend] =
+    /flit_core==[\d.]+/.exec(fs.readFileSync(`${cwd}/pyproject.toml`, 'utf8')) ?? [];
   // Operators build a release to get the server, for which they need no Python.
-  if (spawnSync('python3', ['-c', 'import tomllib']).status !== 0) {
-    console.error('holdfast: the Python packages are left out; they need python3 3.11 or later');
+  spawnSync('python3', ['-m', 'venv', venv]);
+  if (spawnSync(python, ['-m', 'pip', 'install', `${backend}`]).status !== 0) {
+    const needs = `they need python3 with venv, and ${backend} from an index`;
+    console.error(`holdfast: the Python packages are left out; ${needs}`);
     return [];
   }
-  const backend = path.join(
-    name || sourceUrl ? releasedPython(name, sourceUrl) : path.join(root, PYTHON),
-    'build_backend.py',
-  );
-  return execFileSync('python3', [backend, output], { encoding: 'utf8' }).trim().split('\n');
+  // With a fixed time, the same sources give the same bytes.
+  const env = { ...process.env, SOURCE_DATE_EPOCH: '1577836800' };
+  const words = ['-c', BUILD_PYTHON, path.resolve(output)];
+  return execFileSync(python, words, { cwd, env, encoding: 'utf8' }).trim().split(' ');
 }
 
 /**

@@ -71,7 +71,7 @@ export function build(directory) {
     throw new ReleaseError('the jar needs Maven and a JDK 17 or later');
   }
   const wheel = checkedFiles(directory).find((file) => file.endsWith('.whl'));
-  if (wheel === undefined) throw new ReleaseError('the wheel needs python3 3.11 or later');
+  if (wheel === undefined) throw new ReleaseError('the wheel needs python3 with venv, and PyPI');
   for (const file of [wheel, wheel.replace('-py3-none-any.whl', '.tar.gz')]) {
     fs.cpSync(path.join(directory, file), path.join(directory, 'pypi', file));
   }

@@ -1,4 +1,4 @@
-/** The packages of the Python and Go clients work outside the checkout. They need no registry. */
+/** The packages of the Python and Go clients work outside the checkout. */
 import fs from 'node:fs';
 import path from 'node:path';
 import t from 'tap';
@@ -27,7 +27,7 @@ with holdfast.Client([sys.argv[1]]) as client, client.lock("python", ttl=600, wa
         "hasToken": lease.token > 0,
         "isTyped": (importlib.resources.files("holdfast") / "py.typed").is_file(),
         "version": package.version,
-        "licence": next(f for f in package.files if f.name == "LICENSE").read_binary().decode(),
+        "licence": [f.read_binary().decode() for f in package.files if f.name == "LICENSE"],
     }))
 `;
 
@@ -52,7 +52,7 @@ await run(projectRoot, [...PACK, release]);
 const url = (await Cluster.start({ test: t, nodes: 1 })).httpUrl(1);
 
 for (const [name, words] of Object.entries({
-  'the wheel': [path.join(release, WHEEL)],
+  'the wheel': ['--no-index', path.join(release, WHEEL)],
   'the source package': [path.join(release, SOURCE)],
   'the directory in the clone': [projectFile('src/clients/python')],
   'an editable installation': ['-e', projectFile('src/clients/python')],
@@ -61,10 +61,12 @@ for (const [name, words] of Object.entries({
     const directory = scratchDirectory(t);
     await run(directory, ['python3', '-m', 'venv', 'venv']);
     const python = [path.join(directory, 'venv/bin/python'), '-I', '-B'];
-    const install = ['-m', 'pip', '--isolated', 'install', '--no-index', '--no-cache-dir'];
+    const install = ['-m', 'pip', 'install', '--no-cache-dir'];
     await run(directory, [...python, ...install, ...words], { PYTHONDONTWRITEBYTECODE: '1' });
     const seen = JSON.parse(await run(directory, [...python, '-c', PYTHON_PROGRAM, url]));
-    t.strictSame(seen, { hasToken: true, isTyped: true, version, licence: LICENCE });
+    // The clone has its licence at the top, from where flit takes no file.
+    const licence = words.includes(projectFile('src/clients/python')) ? [] : [LICENCE];
+    t.strictSame(seen, { hasToken: true, isTyped: true, version, licence });
   });
 }
 
@@ -78,14 +80,15 @@ t.test('the wheel takes a lock when uv has installed it', async (t) => {
   const python = path.join(directory, 'venv/bin/python');
   await run(directory, [...uv, 'pip', 'install', '--python', python, path.join(release, WHEEL)]);
   const seen = JSON.parse(await run(directory, [python, '-I', '-B', '-c', PYTHON_PROGRAM, url]));
-  t.strictSame(seen, { hasToken: true, isTyped: true, version, licence: LICENCE });
+  t.strictSame(seen, { hasToken: true, isTyped: true, version, licence: [LICENCE] });
 });
 
-t.test('the source package builds the same packages as the clone', async (t) => {
+t.test('the source package builds the same wheel as the clone', async (t) => {
   const directory = scratchDirectory(t);
-  await run(directory, ['tar', '-xzf', path.join(release, SOURCE)]);
-  await run(directory, ['python3', `holdfast-${version}/build_backend.py`, '.']);
-  const sums = ['sha256sum', WHEEL, SOURCE];
+  await run(directory, ['python3', '-m', 'venv', 'venv']);
+  const build = ['venv/bin/python', '-m', 'pip', 'wheel', '--no-cache-dir', `${release}/${SOURCE}`];
+  await run(directory, build, { SOURCE_DATE_EPOCH: '1577836800' });
+  const sums = ['sha256sum', WHEEL];
   t.equal(await run(directory, sums), await run(release, sums));
 });
 
