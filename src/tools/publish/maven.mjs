@@ -1,4 +1,7 @@
-/** The step that publishes the Java client, through the Publisher API of Maven Central. */
+/**
+ * Publishes the Java client through the Publisher API of Maven Central. Sonatype's plugin uploads
+ * what its own Maven run builds, not the files of SHA256SUMS, and it cannot drop a trial's bundle.
+ */
 
 import { createHash } from 'node:crypto';
 import fs from 'node:fs';
