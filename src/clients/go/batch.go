@@ -21,7 +21,7 @@ import (
 type batch struct {
 	request
 	route   *route
-	plain   *attempt // The calls share this as their attempt, and none changes it.
+	shared  *attempt // The calls share this as their attempt, and none changes it.
 	at      int      // This is the position of its endpoint in the route.
 	bytes   int      // This is the sum of its items' itemBytes.
 	results batchResults
@@ -81,7 +81,7 @@ func (t *transport) gather(ctx context.Context, first *turn, route *route, at in
 		root = closing
 	}
 	shared, cancel := context.WithCancel(root)
-	b.plain = &attempt{route: route}
+	b.shared = &attempt{route: route}
 	b.done, b.takenAt, b.callers, b.cancel = make(chan struct{}), now(), len(members), cancel
 	items := b.fill(members)
 	b.mu.Unlock()
@@ -174,7 +174,7 @@ func (t *transport) outcome(
 	began = b.takenAt
 	b.mu.Unlock()
 	r.endpoint, r.sentAt = b.route.endpoints[b.at], began
-	r.attempt = b.plain
+	r.attempt = b.shared
 	if !await(ctx, ctx, b.done, began+m.timeoutAt(began)) && b.leave() {
 		r.isInDoubt = true
 		return unansweredError(), began, false

@@ -108,7 +108,7 @@ func hasSequence(text []byte, sequence int64) bool {
 	name := []byte(`"sequence"`)
 	// A lock may have that name too, but no colon follows a value.
 	for at := bytes.LastIndex(text, name); at > 0; at = bytes.LastIndex(text[:at], name) {
-		p := plainText{text: text, at: at + len(name)}
+		p := fastText{text: text, at: at + len(name)}
 		p.skipSpaces()
 		if text[at-1] != '\\' && p.take(':') {
 			var found int64

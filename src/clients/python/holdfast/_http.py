@@ -12,7 +12,7 @@ from http.client import HTTPConnection, HTTPException, HTTPResponse
 from typing import NamedTuple
 from urllib.parse import urlencode
 
-from . import _clock, _plain_http
+from . import _clock, _fast_http
 from ._arguments import segment
 from ._config import Endpoint
 from ._connection import Connection, CutShort, is_from_signal
@@ -342,7 +342,7 @@ def blocking_time(request: Request, now: float) -> float:
 def exchange(
     connection: HTTPConnection, endpoint: Endpoint, request: Request, token: str, clusters: str
 ) -> Reply:
-    headers = {"Content-Type": _plain_http.JSON}
+    headers = {"Content-Type": _fast_http.JSON}
     if token:
         headers["Authorization"] = f"Bearer {token}"
     if clusters:
@@ -357,23 +357,23 @@ def exchange(
         data = encode_json(request.body)
     sock, was_in_doubt = connection.sock, request.is_in_doubt
     all_headers = {"Host": _host_of(endpoint), **headers}
-    plain = _plain_http.encode(request.method, target, all_headers, data or b"")
+    fast = _fast_http.encode(request.method, target, all_headers, data or b"")
     request.is_in_doubt = request.method != "GET"
     sent_at = _clock.now()
-    if plain:
-        sock.sendall(plain)
+    if fast:
+        sock.sendall(fast)
     else:
         connection.request(request.method, target, data, headers)
     seconds = sock.gettimeout() or math.inf
     if request.expects == STREAM:
-        answer = _plain_http.receive_stream(sock, seconds, STREAM)
+        answer = _fast_http.receive_stream(sock, seconds, STREAM)
     else:
-        answer = _plain_http.receive(sock, seconds)
+        answer = _fast_http.receive(sock, seconds)
     if isinstance(answer, HTTPResponse):
-        return Reply({}, sent_at, endpoint, _plain_http.headers_of(answer), answer, sock)
+        return Reply({}, sent_at, endpoint, _fast_http.headers_of(answer), answer, sock)
     request.status = answer.status
     # After its own request, `http.client` would refuse another one.
-    if answer.ends_connection or not plain:
+    if answer.ends_connection or not fast:
         connection.close()
     try:
         body = json.loads(answer.data or "{}")

@@ -8,9 +8,9 @@ from typing import cast
 from . import _clock
 from ._connection import is_from_signal
 from ._errors import HoldfastError, Json, Unavailable, error_of
+from ._fast_http import ANSWER_BYTES_MAX
 from ._http import Request
 from ._peers import Attempt
-from ._plain_http import ANSWER_BYTES_MAX
 from ._scope import Scope, block
 from ._sockets import shut_down
 from ._threads import listening

@@ -6,10 +6,10 @@ import tracemalloc
 import unittest
 from unittest import mock
 
-from test_plain_http import OK, Socket
+from test_fast_http import OK, Socket
 
 import holdfast
-from holdfast import _plain_http, _stream
+from holdfast import _fast_http, _stream
 
 LONG = b" " * (40 << 20)
 
@@ -20,7 +20,7 @@ class Sizes(unittest.TestCase):
             with self.subTest(head):
                 sock = Socket(head + LONG, 1 << 20)
                 with self.assertRaisesRegex(ValueError, "longer than 32 MiB"):
-                    _plain_http.receive(sock)
+                    _fast_http.receive(sock)
                 self.assertLess(sock.tell(), len(LONG))
 
     def test_the_error_does_not_keep_the_answer(self):
@@ -28,7 +28,7 @@ class Sizes(unittest.TestCase):
         tracemalloc.start()
         self.addCleanup(tracemalloc.stop)
         try:
-            _plain_http.receive(sock)
+            _fast_http.receive(sock)
         except ValueError:
             self.assertLess(tracemalloc.get_traced_memory()[0], 8 << 20)
         else:

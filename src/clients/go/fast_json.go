@@ -2,8 +2,8 @@
 // With encoding/json, 64 callers reach 0.88 of the rate, and a call takes 1.4 times the CPU time.
 //
 // Invariant: if a text is accepted here, encoding/json accepts it too and gives the same result.
-// Only plain JSON is accepted: it has no spaces, escapes, fractions or nulls. For example, the
-// grant of a lock whose name has a quote is not plain, so encoding/json reads it.
+// The fast path accepts no spaces, escapes, fractions or nulls. For example, the
+// grant of a lock whose name has a quote needs an escape, so encoding/json reads it.
 
 package holdfast
 
@@ -14,17 +14,17 @@ import (
 )
 
 const (
-	plainDepthMax    = 8
-	plainDigitsMax   = 18 // No number of this length overflows.
+	fastDepthMax     = 8
+	fastDigitsMax    = 18 // No number of this length overflows.
 	resultBytesUsual = 150
 )
 
 // unmarshal is json.Unmarshal. It names the exact types, because a type that embeds a grant has
 // further members.
 func unmarshal(text []byte, answer any) error {
-	if g, ok := answer.(*grant); ok && g.readPlain(text) {
+	if g, ok := answer.(*grant); ok && g.readFast(text) {
 		return nil
-	} else if b, ok := answer.(*batchResults); ok && b.readPlain(text) {
+	} else if b, ok := answer.(*batchResults); ok && b.readFast(text) {
 		return nil
 	}
 	return json.Unmarshal(text, answer)
@@ -45,9 +45,9 @@ func hasString(text []byte, word string) bool {
 	return word == ""
 }
 
-func (g *grant) readPlain(text []byte) bool {
-	p, read := plainText{text: text}, *g
-	isPlain := p.object(func(key []byte) bool {
+func (g *grant) readFast(text []byte) bool {
+	p, read := fastText{text: text}, *g
+	isRead := p.object(func(key []byte) bool {
 		switch string(key) {
 		case "cluster_time":
 			return p.number(&read.ClusterTime)
@@ -76,16 +76,16 @@ func (g *grant) readPlain(text []byte) bool {
 		}
 		return p.skip(1)
 	})
-	if !isPlain || p.at < len(text) {
+	if !isRead || p.at < len(text) {
 		return false
 	}
 	*g = read
 	return true
 }
 
-func (b *batchResults) readPlain(text []byte) bool {
-	p, read := plainText{text: text}, *b
-	isPlain := p.object(func(key []byte) bool {
+func (b *batchResults) readFast(text []byte) bool {
+	p, read := fastText{text: text}, *b
+	isRead := p.object(func(key []byte) bool {
 		switch string(key) {
 		case "results":
 			read.Results = make([]json.RawMessage, 0, len(text)/resultBytesUsual)
@@ -106,28 +106,28 @@ func (b *batchResults) readPlain(text []byte) bool {
 		}
 		return p.skip(1)
 	})
-	if !isPlain || p.at < len(text) {
+	if !isRead || p.at < len(text) {
 		return false
 	}
 	*b = read
 	return true
 }
 
-// plainText is a position in a text. Each method reads one value, or returns false.
-type plainText struct {
+// fastText is a position in a text. Each method reads one value, or returns false.
+type fastText struct {
 	text []byte
 	at   int
 }
 
 // next returns 0 at the end.
-func (p *plainText) next() byte {
+func (p *fastText) next() byte {
 	if p.at == len(p.text) {
 		return 0
 	}
 	return p.text[p.at]
 }
 
-func (p *plainText) take(c byte) bool {
+func (p *fastText) take(c byte) bool {
 	if p.next() != c {
 		return false
 	}
@@ -135,14 +135,14 @@ func (p *plainText) take(c byte) bool {
 	return true
 }
 
-func (p *plainText) skipSpaces() {
+func (p *fastText) skipSpaces() {
 	for p.next() != 0 && p.next() <= ' ' {
 		p.at++
 	}
 }
 
 // quoted returns the characters of a string.
-func (p *plainText) quoted(isKey bool) ([]byte, bool) {
+func (p *fastText) quoted(isKey bool) ([]byte, bool) {
 	if !p.take('"') {
 		return nil, false
 	}
@@ -161,22 +161,22 @@ func (p *plainText) quoted(isKey bool) ([]byte, bool) {
 }
 
 // string leaves invalid UTF-8 to encoding/json, which replaces it.
-func (p *plainText) string(value *string) bool {
+func (p *fastText) string(value *string) bool {
 	text, ok := p.quoted(false)
 	*value = string(text)
 	return ok && utf8.Valid(text)
 }
 
-func (p *plainText) number(value *int64) bool {
+func (p *fastText) number(value *int64) bool {
 	from := p.at
 	for *value = 0; '0' <= p.next() && p.next() <= '9'; p.at++ {
 		*value = *value*10 + int64(p.next()-'0')
 	}
 	digits := p.at - from
-	return digits == 1 || (digits > 1 && digits <= plainDigitsMax && p.text[from] != '0')
+	return digits == 1 || (digits > 1 && digits <= fastDigitsMax && p.text[from] != '0')
 }
 
-func (p *plainText) boolean(value *bool) bool {
+func (p *fastText) boolean(value *bool) bool {
 	word := "false"
 	*value = p.next() == 't'
 	if *value {
@@ -189,7 +189,7 @@ func (p *plainText) boolean(value *bool) bool {
 	return true
 }
 
-func (p *plainText) list(begin, end byte, element func() bool) bool {
+func (p *fastText) list(begin, end byte, element func() bool) bool {
 	if !p.take(begin) {
 		return false
 	} else if p.take(end) {
@@ -203,14 +203,14 @@ func (p *plainText) list(begin, end byte, element func() bool) bool {
 	return false
 }
 
-func (p *plainText) object(value func(key []byte) bool) bool {
+func (p *fastText) object(value func(key []byte) bool) bool {
 	return p.list('{', '}', func() bool {
 		key, ok := p.quoted(true)
 		return ok && p.take(':') && value(key)
 	})
 }
 
-func (p *plainText) skip(depth int) bool {
+func (p *fastText) skip(depth int) bool {
 	switch p.next() {
 	case '"':
 		_, ok := p.quoted(false)
@@ -218,9 +218,9 @@ func (p *plainText) skip(depth int) bool {
 	case 't', 'f':
 		return p.boolean(new(bool))
 	case '[':
-		return depth < plainDepthMax && p.list('[', ']', func() bool { return p.skip(depth + 1) })
+		return depth < fastDepthMax && p.list('[', ']', func() bool { return p.skip(depth + 1) })
 	case '{':
-		return depth < plainDepthMax && p.object(func([]byte) bool { return p.skip(depth + 1) })
+		return depth < fastDepthMax && p.object(func([]byte) bool { return p.skip(depth + 1) })
 	}
 	return p.number(new(int64))
 }

@@ -4,7 +4,7 @@ import io
 import unittest
 from http.client import HTTPException, HTTPResponse
 
-from holdfast import _plain_http
+from holdfast import _fast_http
 
 JSON = b"Content-Type: application/json; charset=utf-8\r\n"
 OK = b"HTTP/1.1 200 OK\r\n" + JSON
@@ -52,23 +52,23 @@ def outcome(read, sock):
 def read_with_library(sock):
     response = HTTPResponse(sock)
     response.begin()
-    return _plain_http.answer_of(response)
+    return _fast_http.answer_of(response)
 
 
-class PlainHttp(unittest.TestCase):
+class FastHttp(unittest.TestCase):
     def test_an_answer_is_read_alike_in_pieces_of_any_size(self):
         for answer in ANSWERS:
             wanted = outcome(read_with_library, Socket(answer, 0))
             for piece in (1, 30, max(1, len(answer) - 1), 1 << 20):
                 with self.subTest(answer=answer[:90], piece=piece):
-                    self.assertEqual(outcome(_plain_http.receive, Socket(answer, piece)), wanted)
+                    self.assertEqual(outcome(_fast_http.receive, Socket(answer, piece)), wanted)
 
     def test_bytes_after_the_answer_end_the_connection(self):
-        answer = _plain_http.receive(Socket(ANSWERS[0] * 2, 1 << 20))
+        answer = _fast_http.receive(Socket(ANSWERS[0] * 2, 1 << 20))
         self.assertEqual((answer.data, answer.ends_connection), (b"{}", True))
 
     def test_text_that_could_end_a_line_is_not_sent(self):
         for text in ("a\r\nX: y", "a\n", "a\x00", "\x85", "é"):
-            self.assertIsNone(_plain_http.encode("GET", "/", {"Authorization": text}, b""))
-            self.assertIsNone(_plain_http.encode("GET", f"/{text}", {}, b""))
-        self.assertIsNone(_plain_http.encode("GET", "/a b", {}, b""))
+            self.assertIsNone(_fast_http.encode("GET", "/", {"Authorization": text}, b""))
+            self.assertIsNone(_fast_http.encode("GET", f"/{text}", {}, b""))
+        self.assertIsNone(_fast_http.encode("GET", "/a b", {}, b""))

@@ -33,14 +33,14 @@ func mutated(random *rand.Rand, text string) []byte {
 	return []byte(text)
 }
 
-func checkLikeEncodingJSON[T any](t *testing.T, text string, readPlain func(*T, []byte) bool) {
-	if !readPlain(new(T), []byte(text)) {
+func checkLikeEncodingJSON[T any](t *testing.T, text string, readFast func(*T, []byte) bool) {
+	if !readFast(new(T), []byte(text)) {
 		t.Fatalf("a node's answer takes the slow path: %s", text)
 	}
 	random, accepted := rand.New(rand.NewSource(1)), 0
 	for round, given := 0, []byte(text); round < 50_000; round++ {
 		var got, want T
-		if readPlain(&got, given) {
+		if readFast(&got, given) {
 			accepted++
 			if err := json.Unmarshal(given, &want); err != nil {
 				t.Fatalf("accepted %q, but: %v", given, err)
@@ -56,18 +56,18 @@ func checkLikeEncodingJSON[T any](t *testing.T, text string, readPlain func(*T, 
 	}
 }
 
-func TestPlainGrantIsThatOfEncodingJSON(t *testing.T) {
-	checkLikeEncodingJSON(t, nodesGrant, (*grant).readPlain)
+func TestFastGrantIsThatOfEncodingJSON(t *testing.T) {
+	checkLikeEncodingJSON(t, nodesGrant, (*grant).readFast)
 }
 
-func TestPlainBatchIsThatOfEncodingJSON(t *testing.T) {
-	checkLikeEncodingJSON(t, nodesBatch, (*batchResults).readPlain)
+func TestFastBatchIsThatOfEncodingJSON(t *testing.T) {
+	checkLikeEncodingJSON(t, nodesBatch, (*batchResults).readFast)
 }
 
-// A field that is added to grant must be added to readPlain, and so to the text that tests it.
-func TestPlainGrantHasEveryField(t *testing.T) {
+// A field that is added to grant must be added to readFast, and so to the text that tests it.
+func TestFastGrantHasEveryField(t *testing.T) {
 	var g grant
-	g.readPlain([]byte(nodesGrant))
+	g.readFast([]byte(nodesGrant))
 	for _, field := range reflect.VisibleFields(reflect.TypeOf(g)) {
 		if reflect.ValueOf(g).FieldByIndex(field.Index).IsZero() {
 			t.Errorf("%s is not read", field.Name)
@@ -79,7 +79,7 @@ func TestOtherAnswersAreReadWhole(t *testing.T) {
 	var g grant
 	text := strings.Replace(nodesGrant, `"b/c"`, ` "café\n"`, 1)
 	if err := unmarshal([]byte(text), &g); err != nil || g.Names[1] != "café\n" {
-		t.Errorf("a grant that is not plain gives %+v and %v", g, err)
+		t.Errorf("a grant with an escape gives %+v and %v", g, err)
 	}
 	var result waitResult
 	if err := unmarshal([]byte(nodesGrant), &result); err != nil || result.RequestID == "" {
