@@ -4,10 +4,10 @@ package holdfast
 
 import "time"
 
-// acknowledgePause follows a failure.
+// A session waits this long after a failed "acknowledge" before it sends the next.
 const acknowledgePause = 250 * time.Millisecond
 
-// drainLocked follows every change of the window.
+// drainLocked sends "acknowledge" if the window is backlogged. Call it after each change.
 func (s *session) drainLocked() {
 	if !s.isAcknowledging && s.window.isBacklogged() {
 		s.acknowledgeLocked(0)

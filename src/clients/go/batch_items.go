@@ -28,7 +28,7 @@ type releaseItem struct {
 	Unused     bool   `json:"unused,omitempty"`
 }
 
-// isItem is false for a request that is on a detour after a move, or is very large.
+// isItem says whether a batch can carry the request. One that was redirected after a move cannot.
 func isItem(r *request) bool {
 	return r.subject != "" && !r.query.Has("checked_epoch") &&
 		itemBytes(r) <= batchBytesMax/4

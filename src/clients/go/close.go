@@ -47,7 +47,7 @@ func (c *Client) Close() error { return c.close(false) }
 func (c *Client) ReleaseAllAndClose() error {
 	err := c.close(true)
 	sessions, _, _ := c.allSessions()
-	var kept []*Lease // Only an earlier Close leaves any.
+	var kept []*Lease // An earlier Close has kept these leases for the program to release.
 	for _, s := range sessions {
 		kept = append(kept, s.keptPlainLeases()...)
 	}

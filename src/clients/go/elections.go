@@ -15,12 +15,12 @@ func (l *Leadership) Proclaim(ctx context.Context, value string) error {
 	if err := checkText("the value", value, 1024); err != nil {
 		return err
 	}
-	// The order keeps a late copy of this request from undoing a later one.
+	// Proclamations are numbered, so that a delayed retry cannot overwrite a newer value.
 	err := l.verify(ctx, object{"metadata": value, "metadata_order": l.proclaims.Add(1)})
 	var refused *Error
 	if errors.As(err, &refused) &&
 		(refused.Code == "BAD_REQUEST" || refused.Code == "UNSUPPORTED_VERSION") {
-		// A cluster below level 13 knows no order.
+		// A cluster below feature level 13 refuses metadata_order.
 		return l.verify(ctx, object{"metadata": value})
 	}
 	return err

@@ -2,8 +2,8 @@
 // With encoding/json, 64 callers reach 0.88 of the rate, and a call takes 1.4 times the CPU time.
 //
 // Invariant: if a text is accepted here, encoding/json accepts it too and gives the same result.
-// The fast path accepts no spaces, escapes, fractions or nulls. For example, the
-// grant of a lock whose name has a quote needs an escape, so encoding/json reads it.
+// The fast path accepts no spaces, escapes, fractions or nulls. For example, the grant of a lock
+// whose name has a quote needs an escape, so encoding/json reads it.
 
 package holdfast
 

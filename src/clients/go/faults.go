@@ -38,7 +38,8 @@ func (f faults) refusal() (found *Error) {
 	return found
 }
 
-// isHopeless is false if a node took the request, because that one may accept the credentials.
+// isHopeless is true if the credentials are refused. A node that took the request without answering
+// may still accept them.
 func (f faults) isHopeless(r *request) bool {
 	for _, fault := range f {
 		if r.isInDoubt && !fault.Is(ErrUnauthenticated) && !errors.Is(fault, ErrTLS) {

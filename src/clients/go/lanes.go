@@ -279,7 +279,7 @@ func (l *lanes) resume(key laneKey, change int) {
 	}
 }
 
-// lacksFew is true if the calls that the gathering batch lacks are too few for one of their own.
+// lacksFew is true if the next batch still expects some calls, but too few for a second batch.
 func (l *lanes) lacksFew(key laneKey) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

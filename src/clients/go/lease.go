@@ -150,7 +150,7 @@ func (l *Lease) ReleaseUnfinished(ctx context.Context) error { return l.release(
 func (l *Lease) release(ctx context.Context, kind releaseKind) error {
 	err := l.releaseIfHeld(ctx, kind)
 	if err != nil && l.terms.work == noWork {
-		_ = l.freeAfterClose(err) // Other work gives its lock up by returning.
+		_ = l.freeAfterClose(err) // WithLock and Lead free their lock when the work returns.
 	}
 	return err
 }

@@ -14,7 +14,7 @@ func (c *Client) ownSession(ctx context.Context, shard string, t terms) (*sessio
 	return s, err
 }
 
-// letGo says that the call with this key has ended.
+// letGo marks the sessions that one call has opened for itself, once that call has ended.
 func (c *Client) letGo(own string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -61,7 +61,7 @@ type retry struct {
 	once          bool
 	cuts, rounds  int
 	attempts      int
-	refusedUntil  instant // It starts as forever.
+	refusedUntil  instant // Refused credentials end the call from then on. It starts as forever.
 	hurries       bool
 }
 
@@ -85,8 +85,8 @@ func (r *retry) move(failure failureKind, readyHasFailed bool) move {
 	return toReady
 }
 
-// onSilence takes an attempt that has used up its time. If a short context has kept that time below
-// the usual one, the cluster may only be slow.
+// onSilence doubles the patience after an attempt has timed out, if a short context had cut it
+// below the usual time. The cluster may only be slow.
 func (r *retry) onSilence(usual time.Duration) {
 	if r.patience < lesser(usual, r.timeout/3) {
 		r.patience = lesser(usual, 2*r.patience)

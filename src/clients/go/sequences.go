@@ -93,8 +93,8 @@ func (r *refusal) isOfWindow() bool {
 	return r.Field == "acknowledged" || (r.Code == "LIMIT" && r.Field == "sequence")
 }
 
-// toSequenceError is toError for a request about sequences. Such a request gets past a refusal of
-// the window with other acknowledgements.
+// toSequenceError is toError for a request about sequences. It makes a refusal of the window
+// temporary, because a retry carries other acknowledgements and may succeed.
 func (r *refusal) toSequenceError() *Error {
 	e := r.toError()
 	if r.isOfWindow() {

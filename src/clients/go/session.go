@@ -223,7 +223,7 @@ func (s *session) tickLocked(t instant, spawn func(func()), renew func()) instan
 			next = lesser(next, l.deadline)
 		}
 	}
-	// A wait may be granted unseen.
+	// A queued acquire may be granted before the client hears of it, so it needs renewals too.
 	for _, p := range s.pending {
 		if own := resendWaitTime; p.WaitMs > 0 && !p.isAbandoned {
 			if p.TTLMs > 0 {
@@ -260,7 +260,7 @@ func (s *session) renewInBackground() {
 	case err == nil:
 		s.client.reportLater(Activity{Kind: Renewed, Duration: now() - began})
 		s.mu.Lock()
-		s.acknowledgeLocked(1) // The results of a burst must not fill a quota while it is idle.
+		s.acknowledgeLocked(1) // Otherwise an idle session's last results would fill a quota.
 		s.mu.Unlock()
 		s.compare()
 	case errors.Is(err, ErrLeaseLost):

@@ -49,7 +49,7 @@ func (t sessionTable) put(key sessionKey, o *opening) {
 	t[key.own][key] = o
 }
 
-// remove leaves an opening that has taken the place of this one.
+// remove deletes the opening, unless a newer one has replaced it under the same key.
 func (t sessionTable) remove(key sessionKey, o *opening) {
 	if t.get(key) == o {
 		delete(t[key.own], key)

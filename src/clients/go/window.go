@@ -46,7 +46,7 @@ type window struct {
 	// These numbers are settled, and no request under way carries them.
 	unsent   []int64
 	isSorted bool
-	// These are settled, and on a request that is not answered yet.
+	// These sequences are settled, and an unanswered request carries their acknowledgement.
 	carried   map[int64]bool
 	open      int64
 	confirmed int64 // This is the greatest cumulative number that the cluster has applied.

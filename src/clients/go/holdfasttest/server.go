@@ -305,7 +305,7 @@ func (s *server) closeSession(r request) any {
 
 func (s *server) acquireOnce(r request) any {
 	answersEarly := r.AnswerQueued
-	r.AnswerQueued = false // A retry may differ in this.
+	r.AnswerQueued = false // A retry with another value here is still the same request.
 	stored, isReplay := s.results[r.RequestID]
 	if !isReplay {
 		owner, refused := s.liveSession(r.SessionID)

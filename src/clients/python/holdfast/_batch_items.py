@@ -15,12 +15,12 @@ from ._peers import Attempt
 from ._threads import Signal
 
 Outcome = Literal["", "served", "failed", "alone"]
-"""An item that must go alone has learnt nothing about its endpoint."""
+"""With "alone", the caller sends the request itself, and the endpoint has not failed."""
 
 
 class Item:
     outcome: Outcome = ""
-    """The other results are set before this."""
+    """The sender sets this last, so a caller that sees it can read the fields below."""
     reply: Reply
     fault: HoldfastError
     endpoint: Endpoint
@@ -29,14 +29,14 @@ class Item:
     token: str | None = None
     """What the token function has given its caller. Otherwise the sender asks for the token."""
     away: "set[Item] | None" = None
-    """Once it is in a batch, this has the items there whose callers have not gone on."""
+    """The items of this item's batch whose callers have not resumed yet."""
     is_left = False
     """True once its caller no longer waits. It is then not sent, unless that has begun."""
 
     def __init__(self, request: Request, until: float, deadline: float) -> None:
         self.request, self.signal = request, Signal()
         self.until, self.deadline = until, deadline
-        """It is not taken after the first time, and its caller leaves at the second."""
+        """No batch takes the item after `until`, and its caller stops waiting at `deadline`."""
         self._was_in_doubt, request.is_in_doubt = request.is_in_doubt, True
         self._unclaimed = [True]
 
@@ -61,7 +61,7 @@ class Item:
         self.withdraw()
 
     def give_fault(self) -> HoldfastError:
-        """Forget it, because its traceback will refer to this item."""
+        """Return the fault and forget it, or its traceback and this item would form a cycle."""
         fault = self.fault
         del self.fault
         return fault

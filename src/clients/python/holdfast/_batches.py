@@ -91,7 +91,7 @@ class Batches:
         self._turns = deque(each for each in self._queues.values() if each is not self._urgent)
         self._in_flight: set[_Batch] = set()
         self._recent: tuple[_Batch, ...] = ()
-        """These may have callers that are away. Only the thread that takes items changes this."""
+        """Batches whose callers may not have resumed. Only the thread that takes items sets it."""
         self._is_idle = True
         """False while that thread will look at the queues again within `NEAR_S` by itself."""
         self._written, self._may_pause = Gate(), False
@@ -115,7 +115,7 @@ class Batches:
         return self.wake()
 
     def on_resumed(self, item: Item) -> None:
-        """Its caller goes on. After the last of a batch, the queued calls need wait no longer."""
+        """Note that a caller has resumed. After the last of a batch, the next batch may go."""
         if away := item.away:
             away.discard(item)
             if not away and self._is_worth_a_batch(self._queued()):
@@ -199,7 +199,7 @@ class Batches:
         return None
 
     def _take(self, now: float, releases_only: bool) -> _Batch:
-        """A node that is slow may be queueing batches. It then prefers those without acquires."""
+        """Fill a batch. `releases_only` is for a slow node, which serves such batches first."""
         route = self._routes[self._shard]
         batch = _Batch(route, route.preferred)
         room = route.batching.room(batch.endpoint)

@@ -16,7 +16,7 @@ class _Pause(NamedTuple):
     seconds: float = 0
     until: float = 0
     failed_bytes: int = 0
-    """Only a batch of this size shows that the failure is over."""
+    """The size of the batch that failed. The success of a smaller one proves nothing."""
     room: int = BYTES_MOST
 
 

@@ -39,7 +39,7 @@ class Block:
     may_outlive: bool = False
     """True if a thread of its work may go on after a loss without having heard of it."""
     has_closed: bool = False
-    """True if it has closed its own client."""
+    """True if the code in this block has closed the client that holds its lease."""
 
     def is_in_generator(self) -> bool:
         return self.frame is not None and bool(self.frame.f_code.co_flags & _GENERATOR)

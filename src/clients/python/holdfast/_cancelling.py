@@ -14,7 +14,7 @@ from ._loops import in_loop
 from ._session import SessionHold
 
 REVIEW_S = 0.05
-"""A block that a close has told looks this often whether its lease is still safe."""
+"""After a close has told a block to stop, its lease is checked for a loss this often."""
 
 
 class Cancelling:

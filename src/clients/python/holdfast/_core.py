@@ -202,7 +202,7 @@ class Core:
             raise
 
     async def _line_up(self, scope: Scope, claim: Claim, earlier: list[Claim]) -> None:
-        """Let the claims of this process go first that this one will wait behind."""
+        """Wait until this process's earlier claims are queued, so that they keep their order."""
         self.transport.lanes.waiting.add(claim)
         until = _clock.now() + ATTEMPT_S
         for each in earlier:

@@ -143,7 +143,7 @@ class BaseLease:
                     raise
 
     def _exit_late(self, caller: object) -> None:
-        """The reference to the caller keeps the background from releasing before this does."""
+        """`caller` is only kept alive, so that the lease is not released as abandoned first."""
         with suppress(LeaseLost):
             block(self._leave(Scope(self._hold.session.scope), None))
 
@@ -232,7 +232,7 @@ class BaseLease:
         body = {"metadata": text("value", value)}
         self.check()
         hold = self._hold
-        # The order keeps a late copy of this request from undoing a later one.
+        # Changes are numbered, so that a delayed retry cannot overwrite a newer value.
         order = next(hold.proclaims)
         try:
             await hold.session.verify(scope, hold, body | {"metadata_order": order})

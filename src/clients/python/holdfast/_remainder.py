@@ -36,7 +36,7 @@ class Remainder:
     """The threads that were started between two marks, and the futures that the work returned."""
 
     exit: Job
-    """This ends its share of the lease."""
+    """The job that gives up this work's share of the lease."""
 
     def __init__(
         self, hold: SessionHold, first: Mark, last: Mark, futures: Collection[Any]
@@ -46,7 +46,7 @@ class Remainder:
         if "owner" in hold.asked:
             self.keys.append(hold.asked["owner"])
         self.awaited: Any = None
-        """The future that has a callback for this."""
+        """The future whose end this remainder is waiting for, through a callback."""
         self.is_over = self.has_warned = False
         self._first, self._last, self._futures = first, last, list(futures)
         self._ended = 0
@@ -54,7 +54,7 @@ class Remainder:
         self._tasks: set[Any] = set()
         """The shielded tasks that were seen with a thread. Each may start another."""
         self._final_threads: list[Any] | None = None
-        """Those that were running once the TTL had passed and the futures had ended."""
+        """The threads that were running once the TTL had passed and the futures had ended."""
         self._threads()
 
     def _threads(self) -> list[Any]:
@@ -82,7 +82,7 @@ class Remainder:
 
 
 class Remainders:
-    """Those of one client. One thread watches them all, and runs only while there are any."""
+    """The remainders of one client. One thread watches them, and runs only while there are any."""
 
     def __init__(self) -> None:
         self.lock = threading.RLock()
@@ -111,7 +111,7 @@ class Remainders:
             self._gate.open()
 
     def _against(self, names: tuple[str, ...], body: Json) -> list[Remainder]:
-        """Return those that may be in the way of a request. Readers are not in each other's way."""
+        """Return the remainders that may block a request. Shared leases do not block a reader."""
         modes = ("exclusive", "semaphore") + ("shared",) * (body.get("mode") != "shared")
         return [each for key in product(names, modes) for each in list(self.by_key.get(key, ()))]
 
@@ -184,7 +184,7 @@ class Remainders:
 
 
 REMAINDERS: weakref.WeakKeyDictionary[Claims, Remainders] = weakref.WeakKeyDictionary()
-"""A lease finds those of its client here, through its claim."""
+"""Each client's remainders. The key is its `Claims`, which a lease can reach."""
 
 
 def remainder_of(

@@ -28,7 +28,7 @@ class Schedule:
             self.deadline = min(self.deadline, hold.deadline)
 
     def add_acquire(self, pending: Pending) -> None:
-        """A wait may be granted unseen. One that blocks relies on renewals to find a live node."""
+        """A wait needs renewals: it may be granted unnoticed, or be blocked at a dead node."""
         if pending.caller and pending.asked["wait_ms"]:
             interval = pending.asked.get("ttl_ms", math.inf) / 3000
             self._wait_interval = min(self._wait_interval, interval, RESEND_WAIT_S)

@@ -26,8 +26,8 @@ from ._waits import Waits
 TICK_S = 0.25
 """Timers may stand still during a suspend, so no timer is longer unless a suspend ends it."""
 TICKING_MAX = 500
-"""However many detachable leases a client holds, their sessions tick as often as this many. An
-abandoned one is then found as soon as among the leases of one session."""
+"""Beyond this many sessions of detachable leases, each ticks less often: 1,000 tick at half the
+rate. An abandoned lease is then found as soon as among the leases of one session."""
 IDLE_S = 30
 """A session closes itself after this long without a lease or an acquire, or after three TTLs."""
 WAIT_MAX_S = 3600
@@ -177,7 +177,7 @@ class Session(SessionState):
                 self.wake.wait(self._wake_at - _clock.now() if process.watch() else TICK_S)
 
     def _tick_s(self) -> float:
-        """A session that holds its only lease gets no acquire that a tick would have to notice."""
+        """The session of a detachable lease may tick less often, since it gets no new acquire."""
         is_settled = self.is_own and self.holds and not self.pending
         return TICK_S * max(1, self.transport.reserves.users / TICKING_MAX if is_settled else 1)
 
@@ -205,7 +205,7 @@ class Session(SessionState):
         return min(due, now + self._tick_s(), self._schedule.deadline)
 
     def _next_renewal(self) -> tuple[float, float]:
-        """Return when it is due, and for how long its answer is awaited."""
+        """Return when the next renewal is due, and for how long its answer is awaited."""
         due, interval = self._schedule.renewal(self._renewed_at, self.ttl_ms)
         patience = min(ATTEMPT_S, interval / 2)
         if self._tried_at > self._renewed_at:
@@ -234,7 +234,7 @@ class Session(SessionState):
             self.cleanup.compare()
 
     def _renew_in_turn(self) -> None:
-        """The next renewal needs this thread, so this one ends when that is due."""
+        """Renew with a short timeout, because the next renewal needs this thread too."""
         patience = self._next_renewal()[1]
         if self._renew(patience):
             self.cleanup.compare(BackgroundScope(self.scope, _clock.now() + patience))

@@ -54,7 +54,7 @@ class Sessions:
         self._wanted: set[str] = set()
         """The keys of the calls that have asked for such a session, and not let it go."""
         self._stores_left = 0
-        """Those sessions that have ended are forgotten after this many more were stored."""
+        """After this many more sessions are stored, the ended ones are removed."""
         self._refused_until: dict[Key, float] = {}
 
     def all(self) -> list[Session]:

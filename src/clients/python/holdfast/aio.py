@@ -69,7 +69,7 @@ class Lease(BaseLease):
         self._loop = asyncio.get_running_loop()
         self._cancels = True
         self._cancellings: dict[object, list[Cancelling]] = {}
-        """For each task, those of its open blocks."""
+        """For each task, what cancels each of its open blocks at a loss."""
         if source is self._hold:
             _watch_deadline(self._hold)
 

@@ -391,7 +391,7 @@ final class Acquire {
     return isMoving ? lastError : shard.failure(call);
   }
 
-  /** Is called without the mutex. It waits for heap, or the lock would be granted to nobody. */
+  /** Is called without the mutex. It retries on a full heap, or a grant would have no holder. */
   void abortFromCaller() {
     while (true) {
       try {

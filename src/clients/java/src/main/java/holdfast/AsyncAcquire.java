@@ -77,7 +77,7 @@ final class AsyncAcquire {
     return future;
   }
 
-  /** Whether it has yet to get one of the locks of that lease. */
+  /** Whether this acquire is still waiting for locks that {@code hold} has. */
   boolean waitsFor(Hold hold) {
     return !isDecided.get() && state == hold.state && hold.names.containsAll(names);
   }

@@ -67,7 +67,7 @@ final class Callbacks {
     return !(pool.isShutdown() && pool.remove(task));
   }
 
-  /** Returns false, without running it, after the close. */
+  /** Returns false, without running the listener, once the client is closed. */
   boolean submit(Runnable listener) {
     return execute(listeners, guarded(listener, "a listener failed"));
   }

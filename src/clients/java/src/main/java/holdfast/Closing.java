@@ -25,7 +25,7 @@ final class Closing {
 
   final LateReleases late;
 
-  /** How long it waits for holders that it has told to stop. */
+  /** How long a close waits for the holders that it has told to stop. */
   volatile long stopTime = 2 * Clock.SECOND;
 
   private final ClientState state;

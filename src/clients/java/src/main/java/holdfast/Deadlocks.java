@@ -106,7 +106,7 @@ final class Deadlocks {
     return null;
   }
 
-  /** A wait that only stands behind a cycle ends once that is broken. */
+  /** False for a wait that is only queued behind a cycle, since it ends once that is broken. */
   private boolean isInCycle(Acquire wait) {
     Set<Thread> seen = new HashSet<>();
     Deque<Thread> next = new ArrayDeque<>(blockersOf(wait));
@@ -119,7 +119,7 @@ final class Deadlocks {
     return seen.contains(wait.blocked);
   }
 
-  /** The waiting threads beside whose leases it does not fit, or behind which it is queued. */
+  /** The waiting threads that block this wait, with a lease or with an earlier place in a queue. */
   private List<Thread> blockersOf(Acquire wait) {
     List<Thread> blockers = new ArrayList<>();
     for (String name : wait.names) {

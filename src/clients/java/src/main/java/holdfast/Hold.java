@@ -54,7 +54,7 @@ final class Hold {
   long renewedAt;
   volatile long deadline;
 
-  /** It is shared from the start of a downgrade, so never stronger than in the cluster. */
+  /** A downgrade sets SHARED before it is sent, so this is never stronger than in the cluster. */
   volatile Mode mode;
 
   /** The thread that works under it, if the client knows one. */
@@ -66,7 +66,7 @@ final class Hold {
   /** True from the grant to the release, if the client runs the work or a thread has locked it. */
   boolean isAtWork;
 
-  /** Since when it is held only for a future that its work has returned, until that is logged. */
+  /** When the work returned an unfinished future. NEVER once the client has warned of that. */
   private long returnedAt = Clock.NEVER;
 
   /** True if it was lost only because its work may go on unseen. */
@@ -93,7 +93,7 @@ final class Hold {
   private boolean isLetGo;
   private boolean isKept;
 
-  /** When a lease that runs out is released. Its session would renew it for ever. */
+  /** When the client releases this lost lease, which its session would otherwise keep renewing. */
   private volatile long keptUntil = Clock.NEVER;
 
   private long metadataOrder;
@@ -213,8 +213,8 @@ final class Hold {
   }
 
   /**
-   * Makes it shared. The listener hears of the first answer or timeout. The request is repeated
-   * while the lease is held, because other readers wait for it.
+   * Makes the lease shared. The listener hears of the first answer or timeout. The request is
+   * repeated while the lease is held, because other readers wait for it.
    */
   void downgrade(Call.Listener listener) {
     if (mode != Mode.EXCLUSIVE) {
@@ -296,7 +296,7 @@ final class Hold {
     worker = thread;
   }
 
-  /** Its work goes on in a future, which no thread runs and nothing interrupts. */
+  /** The work has returned an unfinished future, so a loss has no thread to interrupt. */
   void onFutureReturned() {
     state.scheduler.assertLocked();
     interruptible = null;
@@ -333,12 +333,12 @@ final class Hold {
     keptUntil = Math.min(keptUntil, Clock.now() + ttlMs * Clock.MS);
   }
 
-  /** Whether only time frees its lock. Needs no mutex. */
+  /** Whether the lock stays taken for a TTL, even if the program releases it. Needs no mutex. */
   boolean isRunningOut() {
     return keptUntil != Clock.NEVER;
   }
 
-  /** Its work may go on unseen, so it runs out. Returns a loss that came before this, or null. */
+  /** Keeps the lock for a TTL, since the work may still run. Returns an earlier loss, or null. */
   LeaseLostException letExpire(String cause) {
     interruptible = null;
     isAbandoned |= review(Clock.now());
@@ -385,7 +385,7 @@ final class Hold {
     }
   }
 
-  /** Tells its work once to stop, now or when that starts. The lock stays until the work ends. */
+  /** Tells the work to stop, now or when it starts. The lock stays until the work ends. */
   void stopWork(String reason) {
     if (stopReason == null && !isEnded) {
       stopReason = reason;

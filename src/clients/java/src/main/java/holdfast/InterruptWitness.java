@@ -27,7 +27,7 @@ final class InterruptWitness extends AbstractSelector {
   /** How many of the nested calls the client has interrupted. */
   final AtomicInteger interruptedCalls = new AtomicInteger();
 
-  /** When the client has last interrupted one of them. */
+  /** When the client last interrupted work in this thread. */
   volatile long sentAt = Long.MIN_VALUE;
 
   private final Thread thread = Thread.currentThread();

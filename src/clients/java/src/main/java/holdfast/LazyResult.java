@@ -9,7 +9,7 @@ import java.util.concurrent.CompletionStage;
  * needs no mutex.
  */
 final class LazyResult {
-  /** Their names keep these libraries out of the build. */
+  /** The types are given by name, so that the build needs none of their libraries. */
   private static final Set<String> TYPES =
       Set.of(
           "java.util.stream.BaseStream",

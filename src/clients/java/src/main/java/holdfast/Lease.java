@@ -136,7 +136,7 @@ public sealed class Lease implements AutoCloseable permits Leadership {
     }
   }
 
-  /** Makes it shared. It throws nothing: until the cluster agrees, it only keeps readers out. */
+  /** Makes the lease shared. A failure is not thrown, because it only keeps readers waiting. */
   void downgrade() {
     try {
       hold.state.call(hold::downgrade);

@@ -30,7 +30,7 @@ public sealed class Namespace permits HoldfastClient {
   enum Use {
     /** The program gets the lease, and the client cannot see its work. */
     PLAIN,
-    /** The calling thread works under it until the release. */
+    /** The calling thread works under the lease until its release. */
     WORK,
     /** It has no session and is not renewed. */
     JOB

@@ -37,7 +37,7 @@ final class Result<T> {
     return value;
   }
 
-  /** May return false early. It needs no heap, because its request would go on without a caller. */
+  /** May return false early. It allocates nothing: an OutOfMemoryError would orphan the request. */
   boolean isDoneWithin(long nanos) throws InterruptedException {
     waiter = Thread.currentThread();
     if (!isDone) {

@@ -97,7 +97,7 @@ final class ReturnedFuture {
     return outcome != null ? (T) outcome : result;
   }
 
-  /** Ending it from outside ends the work's own future too, for which others may wait. */
+  /** The caller's future. Cancelling it also ends the work's own, for which others may wait. */
   private final class Outcome extends CompletableFuture<Object> {
     private final CompletableFuture<Object> own;
 

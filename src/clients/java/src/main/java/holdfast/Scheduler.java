@@ -155,7 +155,7 @@ final class Scheduler {
     LockSupport.unpark(renewer);
   }
 
-  /** Nothing but a close ends it. The first use of any call may need heap, even in a handler. */
+  /** Only a close ends the loop. Even a catch block may fail, since a first call needs heap. */
   private void loop(LongConsumer tick) {
     Throwable failure = null;
     while (!isStopped || !handed.isEmpty()) {

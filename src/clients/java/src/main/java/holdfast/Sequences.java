@@ -40,7 +40,7 @@ final class Sequences {
   /** Settled above the cumulative ack, and not known to be acknowledged at the cluster. */
   private final NavigableSet<Long> singles = new TreeSet<>();
 
-  /** Those of the singles that no request is carrying. */
+  /** The single acknowledgements that no request is carrying. */
   private final NavigableSet<Long> unsent = new TreeSet<>();
 
   private long last;
@@ -82,7 +82,7 @@ final class Sequences {
     return last;
   }
 
-  /** Each new leader says this again. */
+  /** Notes that an acquire is queued. Each new leader reports that again. */
   void queued(long sequence) {
     if (reach(sequence)) {
       waits.add(sequence);
@@ -103,7 +103,7 @@ final class Sequences {
     }
   }
 
-  /** For an acquire. */
+  /** Returns the acknowledgements that the next acquire carries. */
   Acknowledgement acknowledge(int singlesMax) {
     return carry(unsent, singlesMax);
   }
@@ -116,7 +116,7 @@ final class Sequences {
     return carry(singles, SINGLES_MAX);
   }
 
-  /** The cluster has applied all of it. */
+  /** Forgets the acknowledgements that the cluster has applied. */
   void confirm(Acknowledgement applied) {
     confirmed = Math.max(confirmed, applied.cumulative);
     for (Long single : applied.singles) {
@@ -125,7 +125,7 @@ final class Sequences {
     }
   }
 
-  /** The cluster may not have applied all of it, so its singles are sent again. */
+  /** Sends the single acknowledgements of a failed request again. */
   void requeue(Acknowledgement failed) {
     failed.singles.stream().filter(singles::contains).forEach(unsent::add);
   }

@@ -36,7 +36,7 @@ final class SpringTransaction {
     }
   }
 
-  /** The next holder would read the old data, and overwrite what this transaction commits. */
+  /** Refuses a lock that ends before the commit, since the next holder would read old data. */
   static void checkAcquire(String name, Terms terms) {
     try {
       if (IS_ACTIVE != null && !terms.isWithinTransaction && (Boolean) IS_ACTIVE.invoke(null)) {

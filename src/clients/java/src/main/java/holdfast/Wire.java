@@ -124,7 +124,7 @@ final class Wire {
         .values;
   }
 
-  /** Each attempt adds what it acknowledges. */
+  /** The acknowledgements are left out, because each attempt adds the current ones. */
   static Object[] acknowledge(byte[] session) {
     return new Operation(AcknowledgeRequest.COMMAND, AcknowledgeRequest.LENGTH)
         .with(AcknowledgeRequest.SESSION, session)
