@@ -165,8 +165,9 @@ def _file(what: str, given: object) -> str | None:
 
 
 def _tls_context(ca: str | None, cert: str | None, key: str | None) -> ssl.SSLContext:
-    for file in filter(None, (ca, cert, key)):
-        _read_text(file)  # OpenSSL's error would name neither the file nor its encoding.
+    for file in (ca, cert, key):
+        if file and Path(file).is_file():  # A pipe can be read only once.
+            _read_text(file)  # OpenSSL's error would name neither the file nor its encoding.
     try:
         context = ssl.create_default_context(cafile=ca)
     except ssl.SSLError as error:

@@ -1,5 +1,6 @@
 """Credentials that change, and the caller's own sources of them."""
 
+import os
 import queue
 import ssl
 import tempfile
@@ -61,6 +62,15 @@ class Credentials(NodeTest):
             ):
                 with self.assertRaisesRegex(holdfast.BadRequest, "wide is not UTF-8 text"):
                     Config("127.0.0.1:1", options)
+
+    def test_a_ca_in_a_pipe_is_left_for_openssl(self):
+        source, sink = os.pipe()
+        self.addCleanup(os.close, source)
+        os.write(sink, b"the bundle")
+        os.close(sink)
+        with mock.patch("ssl.create_default_context"):
+            Config("127.0.0.1:1", {"ca_file": f"/dev/fd/{source}"})
+        self.assertEqual(os.read(source, 99), b"the bundle")
 
     def test_a_function_gives_the_token_of_each_request(self):
         tokens = iter(["bad token", "first", "second"])
