@@ -21,7 +21,7 @@ const ALIASES: Readonly<Record<string, string>> = {
   'settings list': 'settings get',
 };
 
-/** Words that stand for another in every group that has the other. */
+/** Subcommand synonyms: `ls` is taken for `list` in every group that has a `list`. */
 const SYNONYMS: Readonly<Record<string, string>> = { ls: 'list', list: 'ls', rm: 'remove' };
 
 /** Likely guesses, matched against the first words, and what to use instead. */

@@ -7,7 +7,7 @@ import { firstCursor } from '../views/history/page.js';
 import type { EventJson, SpanJson } from '../views/json-types.js';
 import { spansOf } from './commands/history.js';
 
-/** An explanation is wanted at once, so it does not wait for a long replay. */
+/** `explain` should answer at once, so it waits only this long for the history. */
 const PATIENCE_MS = 2_000;
 const SPANS_MAX = 100;
 
@@ -20,7 +20,7 @@ export async function lastHoldOf(
   const events = explanation['events'] as readonly EventJson[];
   const end = events.findLast(({ type }) => type === 'ended');
   if (typeof name !== 'string' || holder !== null || end === undefined) return null;
-  // The outages since then are not in its age, so the range reaches back further.
+  // Cluster time does not count outages, so the range starts a little before the hold's end.
   const ageMs = Number(explanation['cluster_time']) - end.cluster_time;
   const range = { sinceMs: Math.max(0, Date.now() - ageMs - PATIENCE_MS), untilMs: null };
   const { HistoryPages } = await import('../client/history.js');

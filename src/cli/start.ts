@@ -16,7 +16,7 @@ function tryVersion(): void {
     writeFileSync(1, `${readVersion()}\n`);
     process.exit();
   } catch {
-    // The parser also knows --version. It writes again, and reports a failure.
+    // Fall through to the parser, which tries --version again and reports the failure.
   }
 }
 

@@ -55,7 +55,7 @@ async function add(input: CommandInput): Promise<number> {
     const role = (await collect(client.auth.roles(deadline))).find(isNamed);
     if (principal !== undefined) demandOwnPrincipal(principal);
     if (role !== undefined) demandOwnRole(role, prefix);
-    // A prefix that the grant refuses leaves nothing behind.
+    // The grant comes first, so that a refused prefix leaves no principal or token behind.
     await client.auth.grant(name, { verbs: VERBS, prefix, wide: WIDE.read(input) }, why);
     await client.auth.setPrincipal(name, { roles: [name], login: 'token' }, why);
     const created = await client.auth.createToken(name, {}, why);

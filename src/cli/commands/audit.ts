@@ -100,7 +100,7 @@ async function show(input: CommandInput): Promise<number> {
       if (page === undefined) break;
       const doubt = isFirst && typeof start === 'number' ? doubtAbout(String(given), page) : null;
       if (doubt !== null) input.output.note(doubt);
-      // A shard may be added meanwhile, and a prefix hides that event.
+      // Poll the layout: a shard may be added meanwhile, and a prefix filter hides that event.
       const isDue = (isFirst && pages.isOfShard) || performance.now() - checkedAtMs >= WAIT_MS;
       if (isDue && cluster.shard === undefined) {
         await demandOneShard(layout);
@@ -195,7 +195,7 @@ async function send(input: CommandInput): Promise<number> {
   const updateMetrics = await openMetrics(input);
   const stop = new AbortController();
   const signal = stopSignal();
-  // Each shard listens to it, and there can be more of them than Node expects.
+  // Each shard's stream listens to this signal, and Node warns of more than ten listeners.
   setMaxListeners(0, stop.signal);
   signal.addEventListener('abort', () => stop.abort(), { once: true });
   const file = requiredOption(input, 'checkpoint');

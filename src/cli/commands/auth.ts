@@ -72,7 +72,7 @@ async function whoAmI(input: CommandInput): Promise<number> {
   return ExitCode.Ok;
 }
 
-/** Only under tls=required is it certain that a client certificate can be presented. */
+/** An administrator needs a valid token, unless tls=required lets it use a client certificate. */
 function demandAdministrator({ administrators, tls }: AuthStatus): void {
   const [first] = administrators;
   if (first === undefined) {

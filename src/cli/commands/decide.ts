@@ -20,7 +20,7 @@ import {
   shardsOf,
 } from '../status/decisions.js';
 
-/** The JSON, and the lines of text. */
+/** A command's result: the object for --json, and the lines of text. */
 type Answer = readonly [object, string[]];
 
 const NODES: ArgumentSpec = { name: 'NODE', summary: 'node ids', isRequired: true, isList: true };
@@ -85,7 +85,7 @@ async function join(): Promise<Answer> {
   return [{ arguments: words }, [words.join(' ')]];
 }
 
-/** @param example its first word names the question */
+/** Declares a subcommand of `decide`. The first word of `example` is its name. */
 function question(
   example: string,
   answer: (input: CommandInput) => Promise<Answer>,

@@ -116,7 +116,7 @@ function readShards(input: CommandInput, root: string): DevShard[] {
   });
 }
 
-/** The nodes do not inherit the variable, so it is read here. Throws OptionError. */
+/** Reads --dashboard-admin or its variable, which the nodes do not inherit. Throws OptionError. */
 function isDashboardAdmin(input: CommandInput): boolean {
   if (DASHBOARD_ADMIN.read(input)) return true;
   const variable = variableOf(DASHBOARD_ADMIN.name);

@@ -73,7 +73,7 @@ class Initialization {
     const { directory } = this;
     const identity = identityIn(directory);
     if (!identity?.state) return false;
-    // A node records this before it stores a bootstrap record, so it is read after the identity.
+    // Read after the identity: a node records that it requires auth before it bootstraps.
     if (this.wantsAuth || requiresAuth(directory)) this.token ??= newToken();
     const isSecured = this.token === null || this.offer(this.token);
     if (identity.bootstrapRecord) {

@@ -50,8 +50,8 @@ function scheduleWaitNote(client: Client, lock: LockArguments, output: Output): 
 }
 
 /**
- * True if the cycle returns to an inherited owner through a lock that no enclosing command holds.
- * A command that runs beside this one holds it then, and will release it without waiting for this.
+ * True if a DEADLOCK's cycle returns to the inherited owner through a lock that no enclosing
+ * command holds. A sibling command then holds it, and will release it without waiting for this one.
  * That happens where the two cannot take turns (owner-turn.ts), as on different machines.
  */
 function isSiblingInWay(error: unknown, { enclosing }: LockArguments): boolean {

@@ -83,7 +83,7 @@ async function run(input: CommandInput): Promise<number> {
     isDefault = await editProfiles(output, (profiles) => {
       demandNewProfile(profiles, name);
       profiles.byName.set(name, flags);
-      // Scripts that rely on the default must not take their locks in another cluster.
+      // Keep an existing default, or scripts that rely on it would lock in the new cluster.
       profiles.current ||= name;
       return profiles.current === name;
     });

@@ -195,7 +195,7 @@ async function run(input: CommandInput): Promise<number> {
   if (disagreeing.length > 0) return ExitCode.Refused;
   if (leader === 0 || isDetached || health.isStuck) return ExitCode.Unavailable;
   if (!healthy && input.flag('require-healthy')) return ExitCode.Refused;
-  // This comes last, so that a script can go on with maintenance if it is the only failure.
+  // TokensAhead comes last, so a script that gets it knows that nothing else has failed.
   return until === null ? ExitCode.Ok : ExitCode.TokensAhead;
 }
 

@@ -44,7 +44,7 @@ function cellsOf({ used, quota, shard }: Row): string[] {
   return [...(shard ? [shard] : []), ...counts, others.map((each) => each.join(' ')).join(', ')];
 }
 
-/** Each shard applies the quotas to what it has itself, so a sum stands beside none. */
+/** Each shard enforces quotas by itself, so the rows that sum up all shards show no quota. */
 function usageOf(byShard: ReadonlyMap<string, PrincipalUsage[]>, hasShards: boolean) {
   const all = [...byShard].sort().map(([shard, principals]) => {
     const where = hasShards ? { shard } : {};

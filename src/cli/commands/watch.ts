@@ -97,7 +97,7 @@ async function run(input: CommandInput): Promise<number> {
   const limit = parseWhole('--count', input.text('count') ?? '0', 0, Number.MAX_SAFE_INTEGER);
   return follow(input, 'node', async (client) => {
     const router = (await import('../../client/client.js')).Client.routerOf(client);
-    // A move of any watched name ends the watch or starts it again, so the map fits its events.
+    // The present map is right for each event, because a move ends or restarts the watch.
     const shardOf: ShardOf = (lock) =>
       router.mapCache.isSharded ? router.ownerOf(lock).name : undefined;
     const items =

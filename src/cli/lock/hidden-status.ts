@@ -11,7 +11,7 @@ import { hasRoomForThread } from '../watchdog/job-start.js';
 const SET_ID_BITS = 0o6000;
 /** A launcher may replace itself with one of its first arguments, as in `nice sudo job`. */
 const LAUNCHER_WORDS_MAX = 16;
-/** Node searches these without a PATH. */
+/** The directories in which Node looks for a command if PATH is unset. */
 const PATH_DEFAULT = '/usr/bin:/bin';
 
 function executableOf(command: string): Stats | undefined {
@@ -29,7 +29,7 @@ function executableOf(command: string): Stats | undefined {
   return undefined;
 }
 
-/** A thread cannot start without one. */
+/** Node cannot start a worker thread if the working directory has been deleted. */
 function hasWorkingDirectory(): boolean {
   try {
     return realpathSync.native('.') !== '';

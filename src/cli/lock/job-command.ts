@@ -20,7 +20,7 @@ const SHELL_NAME = /^[A-Za-z_]\w*$/;
 const PART_BYTES = 24_000;
 
 const REAL_TIME_SIGNALS = Array.from({ length: 31 }, (_, at) => 34 + at);
-/** A shell that stays must outlast a command that handles a signal. Its child inherits no trap. */
+/** Lets a shell that waits for the job survive signals. The job does not inherit this trap. */
 const OUTLAST_SIGNALS = [
   'trap :',
   ...ENDING_SIGNALS.map((signal) => constants.signals[signal]),

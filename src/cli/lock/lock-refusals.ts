@@ -15,7 +15,7 @@ import { FLAG_BY_FIELD, type LockArguments } from './lock-arguments.js';
 
 /** Timeout for looking up the current holder. */
 const ASK_MS_MAX = 1_000;
-/** No clock error lets a wait time out within this share of it, so a policy has cut it. */
+/** If a wait times out before this share of --wait has passed, a policy has shortened it. */
 const POLICY_CUT_SHARE = 0.9;
 
 /** For example `by "vm pid 7: make" with token 37`. */
@@ -66,7 +66,7 @@ export async function isTakenByOther(
 ): Promise<boolean> {
   if (!isHoldfastError(error) || !['LOCK_BUSY', 'WAIT_TIMEOUT'].includes(error.code)) return false;
   const { token = 0, sinceMs = 0, deadlineMs = 0 } = error.details.holder ?? {};
-  // The minimum hold of an equal command shows without a lookup, which the caller may be forbidden.
+  // A delay as long as our own minimum hold needs no lookup, which the caller may be forbidden.
   if (token > 0 || (sinceMs > 0 && deadlineMs - sinceMs === lock.options.holdMsMin)) return true;
   const isTaken = async (name: string): Promise<boolean> => {
     const found = await client?.get(name).catch(() => undefined);

@@ -10,9 +10,9 @@ import { formatDuration } from '../../views/format.js';
 
 /** A more distant expiry is not reported at the start, because cron would mail it for every run. */
 const NOTICE_MS = 24 * 3_600_000;
-/** The client has asked for a new token three times when this share of the time is left. */
+/** Warn when this share of a token's time is left, after three requests for a new token. */
 const LATE_SHARE = 0.1;
-/** Two answers about one token differ by their round trips. */
+/** Expiries this close are taken for the same token's, because network delay shifts each one. */
 const SAME_EXPIRY_MS = 1_000;
 /** The directory through which the kubelet replaces the files of a volume. */
 const KUBELET_DIRECTORY = /\/\.\.\d{4}_[\d_.]+\//;

@@ -13,7 +13,7 @@ import { type ConfigEntry, type ConfigNode, parseConfig } from '../serve/config-
 import { normalName, suggestName } from '../serve/given.js';
 import { isObject, type Profile, readEntry, withPathsFrom } from './profile-entry.js';
 
-/** The members are as they were written, so that a change keeps what it does not concern. */
+/** The file's contents. Values stay unparsed, so that an edit keeps the other profiles intact. */
 export interface Profiles {
   /** '' if the user has no home directory. */
   readonly file: string;
@@ -54,7 +54,7 @@ function isBehindForeignDirectory(file: string): boolean {
   );
 }
 
-/** It stops even a command that names its endpoints, for which the file may turn TLS on. */
+/** This error stops even a command with --endpoints, because the file may turn TLS on for them. */
 export class ProfilesNotUtf8 extends OptionError {}
 
 /** Empty if there is no file. */

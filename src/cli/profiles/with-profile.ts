@@ -28,7 +28,7 @@ const VARIABLES: Readonly<Record<string, string>> = {
   'auth-token-file': 'HOLDFAST_AUTH_TOKEN',
   'auth-token-command': 'HOLDFAST_AUTH_TOKEN_COMMAND',
 };
-/** These say who calls, so they all come from one source. */
+/** The caller's credentials. If the user gives any of them, none is taken from the profile. */
 const IDENTITY = ['auth-token-file', 'auth-token-command', 'tls-cert', 'tls-key'];
 /** The flags that say where a command sends its credentials. */
 const ENDPOINT_FLAGS = ['endpoints', 'layout-from'];
@@ -79,7 +79,7 @@ function defaultProfile(input: CommandInput, environment: NodeJS.ProcessEnv): [s
 /** The variables that a profile overrides if `--profile` names it. */
 function overriddenVariables(profile: Profile): string[] {
   const has = (key: string): boolean => Object.hasOwn(profile, key);
-  // A server name belongs to one cluster, so it goes even if the profile has none.
+  // A TLS server name fits only one cluster, so its variable is dropped for every profile.
   const keys = [
     ...(IDENTITY.some(has) ? IDENTITY : []),
     ...['tls-ca'].filter(has),

@@ -4,7 +4,7 @@ import { formatDuration } from '../../views/format.js';
 import { askAtTerminal } from '../confirm.js';
 import { TRUST_ESTIMATE } from '../grace-text.js';
 
-/** --yes is no answer to this, because scripts give it without knowing their clients. */
+/** Asks the operator. --yes counts as no, because scripts pass it without knowing the leases. */
 export async function isEstimateTrusted(input: CommandInput, estimateMs: number): Promise<boolean> {
   if (input.flag(TRUST_ESTIMATE.name)) return true;
   if (input.flag('yes')) return false;

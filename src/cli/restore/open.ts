@@ -25,7 +25,7 @@ import { isEstimateTrusted } from './estimate.js';
 const POLL_MS = 200;
 
 interface Survey {
-  /** The leader's. */
+  /** The counters of the leader's status. */
   readonly counters: NodeStatus['counters'];
   /** Null if the nodes do not tell, or the cluster has shards. */
   readonly estimateMsLeft: number | null;
@@ -86,14 +86,14 @@ async function openAt(input: CommandInput, options: ClusterOptions, link: ShardL
   for (const line of lines) input.output.note(line);
   if (isClosed) await confirmTrust(input, before.counters['restore_saved_at']);
   const shortens = await confirmEstimate(input, before);
-  // The operator may have taken a while.
+  // Ask the nodes again, because the operator may have taken a while to answer.
   const { counters, estimateMsLeft } = await survey(options);
   let leftMs = counters['grace_ms_left'] ?? 0;
   if (shortens && estimateMsLeft !== null) {
     await link.change(Commands.ShortenGrace, { graceMs: estimateMsLeft });
     leftMs = Math.min(leftMs, estimateMsLeft);
   }
-  // This ends the token of the restore, so it comes last.
+  // Removing the restore's principal ends the token that the restore issued, so it comes last.
   if (isClosed) await link.change(Commands.PrincipalRemove, { subject: principal });
   const mayShorten = !shortens && estimateMsLeft !== null && estimateMsLeft < leftMs;
   const estimate = formatDuration(counters['restore_estimate_ms'] ?? 0);

@@ -87,7 +87,7 @@ async function checkStorage({ allowsUnsafeStorage, dataDirectory }: ServeOptions
   if (!allowsUnsafeStorage) demandFitStorage(dataDirectory);
 }
 
-/** A previous key may have been destroyed, so only its encoding can be a fault. */
+/** A previous key may be gone on purpose, so the only fault is a file that is saved as UTF-16. */
 async function checkPreviousKey(source: KeySource): Promise<void> {
   await readMasterKey(source).catch((error: Error) => {
     if (error.message.includes(IN_UTF16)) throw error;

@@ -26,11 +26,11 @@ export type ConfigNode = { readonly line: number } & (
 /** `line` is 0 for the file as a whole. A reason quotes no value, which might be a secret. */
 export type OnFault = (line: number, reason: string) => void;
 
-/** With the depth, this also bounds aliases that refer to themselves. */
+/** Bounds the size of the tree. With DEPTH_MAX, it also stops aliases that refer to themselves. */
 const NODES_MAX = 10_000;
 const DEPTH_MAX = 8;
 const NULL = /^(~|null|Null|NULL)$/;
-/** It also takes an unclosed string or comment, so that no text is scanned twice. */
+/** Also matches an unclosed string or comment, so that no text is scanned twice. */
 const JSON_STRING_OR_COMMENT =
   /"(?:[^"\\\n]|\\.)*"?|'[^'\n]*'|(?<=^|[\s,{}[\]"])(?:#.*|\/\/.*|\/\*[\s\S]*?(?:\*\/|$))/g;
 const STRING_OR_UNCLOSED = /^["']|^\/\*(?![\s\S]*\*\/$)/;
@@ -44,7 +44,7 @@ const HINTS: Readonly<Record<string, string>> = {
 };
 const QUOTE_HINT = 'write `key: value`, and quote a value that begins with [, { or *';
 
-/** It is loaded at its first use, because most commands never need it. */
+/** Loads the YAML parser at its first use, because most commands never need it. */
 function yaml(): typeof import('yaml') {
   return createRequire(import.meta.url)('yaml');
 }

@@ -69,7 +69,7 @@ function isClientCertificate(file: string, hasOther: boolean): boolean {
     if (!statSync(file).isFile()) return false;
     const [leaf] = certificatesIn({ label: file, text: decodeText(readSmallFile(file)) });
     if (nodeIdsIn(leaf.subjectAltName).length > 0) return false;
-    // One that a server could use may be meant for the node, which must not serve plain text then.
+    // A certificate with serverAuth may be the node's own. Ignoring it would turn TLS off.
     return hasOther || !allowsUsage(leaf, 'serverAuth');
   } catch {
     return false;

@@ -65,7 +65,7 @@ function findNodeId(peers: Hosts, machine: Machine, errors: OptionErrors): numbe
   return undefined;
 }
 
-/** A name may resolve to another address here, such as 127.0.1.1, so it is not listened on. */
+/** A host name may resolve to 127.0.1.1 on its own machine, so listen on 0.0.0.0 instead. */
 function listenerFor({ host, port }: Endpoint): Endpoint {
   return { host: isIP(host) !== 0 || isLoopback(host) ? host : '0.0.0.0', port };
 }
@@ -76,7 +76,7 @@ function shifted({ host, port }: Endpoint, by: number): Endpoint {
 
 function httpOf(flags: AddressFlags, client: Endpoint): Endpoint | null {
   if (flags.isGiven('http')) return flags.http ?? null;
-  // Whoever names every other address gets no port that was not asked for.
+  // With --client, --peer, --peers and --clients all given, only --http opens an HTTP port.
   const isComplete = ['client', 'peer', 'peers', 'clients'].every(flags.isGiven);
   return isComplete ? null : shifted(client, HTTP_OFFSET);
 }

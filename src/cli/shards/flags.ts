@@ -11,7 +11,7 @@ import {
 } from '../../ops/terminal/flag-rows.js';
 import { HASH_SLOTS } from '../../schema/shards/hash-slot.js';
 
-/** It takes the place of the usual --timeout. */
+/** Replaces the usual --timeout in the commands that may wait for minutes. */
 export const LONG_TIMEOUT = defaulted(
   'timeout',
   TIME,

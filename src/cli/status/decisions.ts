@@ -39,7 +39,7 @@ export interface ShardJson {
   readonly impaired: readonly { readonly node_id: number; readonly reason: Impairment }[];
   readonly broken_links: readonly BrokenLink[];
   readonly disagreeing: readonly number[];
-  /** Only those that have answered; at least one. */
+  /** The nodes that have answered; at least one. */
   readonly nodes: readonly NodeJson[];
 }
 
@@ -116,7 +116,7 @@ export function membersOf({ shard, leader, nodes }: ShardJson): object[] {
   });
 }
 
-/** True unless every node that has answered leaves it out. */
+/** True if any node that has answered lists `nodeId` as a member. */
 export function isMember({ nodes }: ShardJson, nodeId: number): boolean {
   return nodes.some(({ members }) => members.some(([id]) => id === nodeId));
 }

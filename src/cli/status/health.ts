@@ -28,14 +28,14 @@ export interface Health extends Tolerance {
   readonly detached: readonly StatusMember[];
   /** Members that answer, but on which the next grant could not rely. */
   readonly impaired: readonly { readonly member: StatusMember; readonly reason: Impairment }[];
-  /** Only those between members that answer. */
+  /** The broken links between members that answer. */
   readonly brokenLinks: readonly BrokenLink[];
   /** Rows that belong to no member. */
   readonly strangers: readonly SurveyedNode[];
   /** The leader is kept only by voters that have lost entries, so nothing commits. */
   readonly isStuck: boolean;
   readonly graceMsLeft: number;
-  /** What else a restored cluster waits for. */
+  /** What a restored cluster waits for besides its grace period, as sentences. */
   readonly restoreLines: readonly string[];
 }
 

@@ -37,7 +37,7 @@ export interface JobScope {
 export type ProcessId = Pick<ProcessRow, 'pid' | 'started'>;
 
 export interface JobProcess extends ProcessRow {
-  /** It is in the session of a nested `holdfast lock`, which forwards signals to it. */
+  /** True if the process is in the session of a nested `holdfast lock`, which signals it. */
   readonly isNested: boolean;
 }
 
@@ -77,7 +77,7 @@ function callerSessionOf(watchdog: ProcessRow): number {
   return Number.parseInt(readProcFile(watchdog.pid, 'cmdline').slice(WATCHDOG_TITLE.length), 10);
 }
 
-/** Either mark is enough, since `env -i` drops the first and many runtimes close the second. */
+/** Checks environment and open files: `env -i` clears the first, many runtimes close the second. */
 function isMarked(pid: number, marker: string): boolean {
   if (readProcFile(pid, 'environ').includes(marker)) return true;
   return [...descriptorsOf(pid).values()].some((target) => target.includes(marker));
@@ -91,7 +91,7 @@ export class JobProcesses {
   private isCutShort = false;
   /** The command's descendants in other sessions, at the last call of `remember`. */
   private remembered: readonly ProcessRow[] = [];
-  /** These join the job if it is cut short, although they may have lost their parents. */
+  /** Remembered descendants that a signal may have orphaned. `cutShort` adds them to the job. */
   private suspects: readonly ProcessRow[] = [];
 
   constructor(private readonly scope: JobScope) {}

@@ -207,7 +207,7 @@ class Watchdog {
     this.report({ kind: 'terminating', reason });
     this.job.cutShort();
     this.job.signal('SIGTERM');
-    // A stopped process would not handle it.
+    // A stopped process would not handle the SIGTERM.
     this.job.resume();
   }
 
