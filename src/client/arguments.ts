@@ -56,7 +56,7 @@ export function checkOptions<Options extends object>(
     else if ('then' in options) problem = 'options is a promise, wanted a plain object';
     else if ('aborted' in options) problem = 'options is a signal, wanted { signal }';
     else if (unknown !== undefined) problem = `no option ${unknown}; options: ${names.join(', ')}`;
-    // A plain object has few keys and inherits none, so the other names need no look.
+    // A plain object inherits no options, so copy its few keys instead of trying every name.
     const isPlain = Object.getPrototypeOf(options) === Object.prototype;
     for (const name of isPlain ? keys : names) {
       const value = (options as Record<string, unknown>)[name];

@@ -11,7 +11,7 @@ export const OVERDUE_CHECK_MS = 1_000;
 export const SHARED_SESSION_TTL_MS = 30_000;
 /** Sessions with a shorter TTL that a client keeps in one shard, for further waits on a lock. */
 export const SHORT_SESSIONS_MAX = 4;
-/** Such a session is closed after one to two of these periods without use. */
+/** A short session is closed after one to two of these periods without use. */
 export const SHORT_SESSION_IDLE_MS = 10_000;
 /** How long close() may take when the caller names no deadline. */
 export const CLOSE_DEADLINE_DEFAULT_MS = 2_000;
@@ -32,7 +32,7 @@ export const OUT_OF_ORDER_MS = 250;
 
 /** Requests unanswered on one connection, without queued waits. Full: others wait in the client. */
 export const IN_FLIGHT_MAX = 8_192;
-/** A turn's requests are written in parts of this size, so that the cluster works meanwhile. */
+/** One event loop turn's requests are written in parts of this size, so the node starts early. */
 export const WRITE_REQUESTS_MAX = 512;
 /** Requests that wait in the client for a connection. Full: OVERLOADED, outcome none. */
 export const WAITING_REQUESTS_MAX = 65_536;
@@ -77,14 +77,14 @@ export const HELLO_TIMEOUT_MS = 1_000;
 export const HELLO_TIMEOUT_MS_MAX = 4_000;
 /** A timer that comes this late shows that the process is overloaded, whatever the node does. */
 export const BUSY_TURN_MS = 250;
-/** A handshake then gets up to this many more turns of the event loop, and this long in all. */
+/** In an overloaded process a handshake gets this many more turns, and this long in all. */
 export const BUSY_TURNS_MAX = 8;
 export const PATIENT_HELLO_MS_MAX = 15_000;
 /** One search asks an endpoint that may be a load balancer again, at most this often. */
 export const BALANCER_ASKS_MAX = 16;
 /** A stream avoids an address for this long after a connection to it failed. */
 export const ADDRESS_AVOID_MS = 30_000;
-/** The next node is asked beside the last one when that one has not answered after this. */
+/** A search also dials the next node if the previous one has not answered after this long. */
 export const SEEK_STAGGER_MS = 100;
 /** A client that did not reach the leader at its own address resolves the members after this. */
 export const LEARN_NAMES_MS = 2_000;

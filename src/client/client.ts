@@ -31,7 +31,7 @@ import { type AuditOptions, type AuditPage, checkAudit } from './streams/audit.j
 
 /** How to close a client. */
 export interface CloseOptions {
-  /** Milliseconds to wait for the cluster and told work, 1 … 60,000; default 2,000. */
+  /** Milliseconds to wait for the cluster and for aborted work, 1 … 60,000; default 2,000. */
   readonly deadlineMs?: number;
   /**
    * True says that all work has stopped, and releases the leases that the program still has. If
@@ -117,7 +117,7 @@ export class Client extends Namespace implements AsyncDisposable {
     return markHandled(listShards(this.#router.mapCache, options));
   }
 
-  /** The name of the shard that owns a lock. If that does not answer, the others are believed. */
+  /** The name of the shard that owns a lock. If it is down, the other shards' maps decide. */
   shardOf(name: string, options: CallOptions = {}): Promise<string> {
     return markHandled(findOwner(this.#router.mapCache, name, options));
   }

@@ -18,7 +18,7 @@ import type { Watches } from './shards/watches.js';
 export class Closing {
   #close: Promise<void> | undefined;
   #releasesAll = false;
-  /** The leases that were held when the holders were told, if the close did not give them up. */
+  /** The leases held when the close aborted their signals. A later `releaseAll` frees them. */
   #told: readonly OwnedLease[] = [];
 
   constructor(
@@ -27,7 +27,7 @@ export class Closing {
     private readonly watches: Watches,
   ) {}
 
-  /** A second call waits for the first, and can still release what that has kept. */
+  /** A second call waits for the first. With `releasesAll` it frees the leases that were kept. */
   close(deadlineMs: number, releasesAll: boolean): Promise<void> {
     this.#releasesAll ||= releasesAll;
     if (this.#close !== undefined) {

@@ -36,7 +36,7 @@ export type HistoryTime = Date | number | string;
 export interface HistoryQuestion {
   readonly name?: string;
   readonly prefix?: string;
-  /** A text stands for as much as it leaves open: `03:12` for that minute. */
+  /** A text covers its smallest unit: `03:12` means that whole minute. */
   readonly at?: HistoryTime;
   /** Default: an hour before the end. */
   readonly since?: HistoryTime;
@@ -44,7 +44,7 @@ export interface HistoryQuestion {
   readonly until?: HistoryTime;
   /** The most spans in the answer, 1 … 1,000, the default. */
   readonly limit?: number;
-  /** `nextCursor` of the previous answer to this question. It has the range. */
+  /** `nextCursor` of the previous answer to this question. The cursor includes the range. */
   readonly after?: string | null;
   /** Milliseconds until the call is failed, 1 … 60,000, the default. */
   readonly deadlineMs?: number;

@@ -294,7 +294,7 @@ function checkTrace(value: Uint8Array | undefined): Uint8Array | null {
   throw badRequest('trace', `traceId has ${value.length} bytes, wanted ${TRACE_ID_BYTES}`);
 }
 
-/** The cluster would take the sender's later wait under the same owner for a deadlock. */
+/** An owner is refused: after a detach, the sender's next wait would look like a deadlock. */
 function checkDetachable({ session, owner, reentrant }: AcquireOptions): void {
   if (session === undefined && owner == null && !reentrant) return;
   throw badRequest('detachable', 'detachable cannot be combined with session, owner or reentrant');

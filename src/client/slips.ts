@@ -1,4 +1,4 @@
-/** Refuses a rule with a slip, unless the caller has confirmed it. */
+/** Refuses a rule with a likely mistake, such as a `*` in a prefix, unless the caller insists. */
 import type { Slip } from '../views/rule-slips.js';
 import { checkFlag } from './arguments.js';
 import { badRequest } from './errors.js';

@@ -140,11 +140,11 @@ function withBoundListener(spec: CallSpec): CallSpec {
 
 const UNNAMED: Named = { name: 'unknown', lockElement: -1 };
 
-/** What the program does, unless it named another trace, or the client asks by itself. */
+/** The active context, unless the call names another trace id or is the client's own work. */
 function parentOf(spec: CallSpec, traceId: string): Context {
   const active = spec.isOwnWork === true ? ROOT_CONTEXT : activeContext();
   if (traceId === '' || spanContextIn(active)?.traceId === traceId) return active;
-  // Of a trace that was named by its id alone no span is known: half of the id stands for one.
+  // A trace id alone names no parent span, so its second half serves as the span id.
   const spanId = traceId.slice(16);
   return withSpanContext(active, {
     traceId,

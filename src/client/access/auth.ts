@@ -170,7 +170,7 @@ export class Auth {
     return markHandled(this.#requests.change('removePrincipal', PrincipalRemove, fields, options));
   }
 
-  /** The built-in role `admin`, then the others by name; as principals. */
+  /** The built-in role `admin`, then the others by name. It pages as principals() does. */
   roles(options: CallOptions = {}): AsyncIterable<ListedRole> {
     return this.#requests.pages('roles', Commands.Roles, roleOf, options);
   }
@@ -208,7 +208,7 @@ export class Auth {
     return markHandled(this.#requests.change('removeRole', Commands.RoleRemove, fields, options));
   }
 
-  /** The tokens of all principals, without their secrets; as principals. */
+  /** The tokens of all principals, without their secrets. It pages as principals() does. */
   async *tokens(options: CallOptions = {}): AsyncIterable<ListedToken> {
     for await (const { tokens } of this.principals(options)) yield* tokens;
   }
@@ -247,7 +247,7 @@ export class Auth {
     );
   }
 
-  /** The bindings of all principals; as principals. */
+  /** The bindings of all principals. It pages as principals() does. */
   bindings(options: CallOptions = {}): AsyncIterable<ListedBinding> {
     return this.#requests.pages('bindings', Commands.Bindings, bindingOf, options);
   }

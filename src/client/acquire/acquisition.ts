@@ -77,7 +77,7 @@ class Acquisition implements CallListener, SessionRequest {
   readonly #stopWatching: (() => void) | undefined;
   readonly #sessionLink: Link<SessionRequest> | undefined;
   #hasWaited = false;
-  /** Each new leader that the request is sent to says again that it is queued. */
+  /** The number of QUEUED replies. Each new leader that gets the request sends another. */
   #timesQueued = 0;
   #isAborted = false;
   #renewal: GrantRenewal | undefined;
@@ -130,7 +130,7 @@ class Acquisition implements CallListener, SessionRequest {
     });
   }
 
-  /** A policy has a maximum hold. Its refusal is not stored, so the request id stays the same. */
+  /** Resends, accepting a policy's maximum hold. The refusal is not stored, so the id is reused. */
   #acceptHoldMax(): void {
     const refused = this.#call;
     this.#acceptsHoldMax = true;
@@ -155,7 +155,7 @@ class Acquisition implements CallListener, SessionRequest {
       return;
     }
     this.#settle();
-    // A replay, too, has the time of the entry that made the grant.
+    // A replayed reply also has the time of the original grant.
     this.#grantedAtMs = reply.clusterTimeMs;
     const now = this.#shard.context.clock.read();
     const sample = freshSample(this.#shard, this.#plan, this.#call, reply, grant, now);
@@ -186,7 +186,7 @@ class Acquisition implements CallListener, SessionRequest {
     return isLate && this.#timesQueued > 1 && this.#shard.leader.hasLeader;
   }
 
-  /** WRONG_SHARD is stored for a sequence, so a lost attempt of one can have no effect. */
+  /** Returns a redirect for a retry. A session stores WRONG_SHARD, so no lost copy can apply. */
   #handBack(error: unknown): void {
     this.#settle();
     this.#stop();
@@ -202,8 +202,8 @@ class Acquisition implements CallListener, SessionRequest {
   }
 
   /**
-   * After a lost attempt, only this request can find out what became of it. Any other ends here and
-   * is made again, so that its sequence does not block the session's window for a whole pause.
+   * Handles SHARD_MOVING. A request with a lost attempt is resent, to learn that attempt's outcome.
+   * Any other fails and is made anew, so that its sequence does not block the window meanwhile.
    */
   onMoving(): boolean {
     if (this.#call.hasLostAttempt) this.#beginWait();

@@ -296,12 +296,12 @@ export class Locking {
     new Standby(this.#router, this.#attempts, session, ownedPlan, dropping).start();
   }
 
-  /** A close may come between a grant and its delivery, and has then freed the lock. */
+  /** Why a new lease has already ended. A close between grant and delivery frees its lock. */
   #endOf({ hold }: OwnedLease): HoldfastError | undefined {
     return this.#mapCache.isClosed ? clientClosed('unknown') : hold.error;
   }
 
-  /** A lease that only the program can release. */
+  /** Makes the Lease of an acquire outside withLock, which only the program can release. */
   #plain(handle: Handle, plan: Asked & CallOptions): Lease {
     handle.beginUse('plainUses');
     return this.#lease(handle, plan);

@@ -16,7 +16,7 @@ export interface Entry {
 export function enter({ block, parent }: Enclosing, plan: AcquirePlan): Entry {
   const { ownedLease } = block;
   checkReentry(ownedLease.shard.context, ownedLease, plan);
-  // Readers upgrade without a turn. So only a withLock counts as awaiting them.
+  // Readers can upgrade without a turn, so in a shared lease only a withLock counts as the parent.
   const awaiting = ownedLease.keptOptions.mode === 'shared' ? block : parent;
   const handle = new Handle(ownedLease, plan.keptOptions.mode === 'exclusive', awaiting);
   return { handle, turn: handle.takeTurn(plan.keptOptions, parent) };

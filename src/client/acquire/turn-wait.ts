@@ -19,7 +19,7 @@ function busy({ name, waitMs }: AcquirePlan): HoldfastError {
   return new HoldfastError(code, { message, outcome: 'none', details: { name } });
 }
 
-/** Two branches may wait for each other, and nothing else would show that. */
+/** Warns once of a long wait. The cluster cannot see a deadlock between calls in one lease. */
 function warn(lease: OwnedLease, { name }: AcquirePlan): void {
   if (warned.has(lease)) return;
   warned.add(lease);

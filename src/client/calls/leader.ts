@@ -393,7 +393,7 @@ export class Leader implements ConnectionListener {
     if (!this.#calls.isEmpty || this.#sessions.hasSessions) this.#tracker.seekLater();
   }
 
-  /** A wait has no deadline at which its caller would learn of the outage. */
+  /** Warns of an outage while an acquire waits, because its caller may get no error for long. */
   #reportOutage(): void {
     const { clock, outages } = this.#context;
     const calls = this.#calls.toArray();
@@ -433,12 +433,12 @@ function refusalOf(call: Call, reply: Reply): HoldfastError {
   }
 }
 
-/** The bound on stored results is one on the rate of free-form ids. */
+/** True for a rate limit. A full table of stored results (`request`) acts as one too. */
 function isOverRate({ number, details: { field } }: HoldfastError): boolean {
   return number === ErrorCode.Limit && (field === 'rate' || field === 'request');
 }
 
-/** The tenant has its share of the leader's queue. */
+/** True if the tenant already fills its share of the leader's queue. */
 function isOverShare(error: HoldfastError): boolean {
   return error.number === ErrorCode.Limit && error.details.field === 'operations';
 }

@@ -147,7 +147,7 @@ export class Call {
   isSettled = false;
   isQueued = false;
   hasWaited = false;
-  /** The cluster has refused the singles of an attempt, so later ones carry none. */
+  /** The cluster has refused an attempt's single acks, so later attempts send none. */
   hasRefusedSingles = false;
   /** Included in the message of a timeout. */
   lastError: HoldfastError | undefined;
@@ -252,7 +252,7 @@ export class Call {
     return this.sample;
   }
 
-  /** The current attempt was answered. `wasApplied` says that of all its acknowledgements. */
+  /** The current attempt was answered. `wasApplied`: the cluster applied all of its acks. */
   attemptAnswered(wasApplied: boolean): void {
     this.#isAttempting = false;
     this.#endAcknowledgement(wasApplied);

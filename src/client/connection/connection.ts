@@ -33,7 +33,7 @@ export interface ConnectionListener {
   onClosed(connection: Connection, calls: Call[], error: HoldfastError): void;
 }
 
-/** Is told what it needs to notice a silent node. */
+/** Observes a connection's writes and reads, in order to notice a silent node. */
 export interface TrafficWatcher {
   onWritten(nowMs: number): void;
   /** Called after bytes have arrived. */
@@ -58,7 +58,7 @@ export class Connection implements Greeted {
   /** The waits and watches that the node has accepted. */
   readonly #queued = new Set<Call>();
   #batch: Call[] = [];
-  /** When the first call was sent that the bytes being read have answered. */
+  /** The send time of the first call that the present read answers. */
   #answeredSentAt: Instant | undefined;
   /** The latest write, and the latest one after which bytes have arrived. */
   #writtenAt: Instant;
@@ -264,7 +264,7 @@ export class Connection implements Greeted {
     if (elapsedMs(this.#context.clock, this.#provenAt, sentAt) >= IDLE_MS) this.#endIdle(batch);
   }
 
-  /** Pings and renewals have their own rules for silence. */
+  /** Reports the program's most urgent call after idling. Pings and renewals do not count. */
   #endIdle(batch: readonly Call[]): void {
     let leftMs = Number.POSITIVE_INFINITY;
     for (const call of batch) {

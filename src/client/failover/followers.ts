@@ -56,7 +56,7 @@ export class Followers {
 
   /** The leader itself, or else one of its followers. Each is returned once in a term. */
   takeForRelay(): Connection | undefined {
-    // One that owes an answer may have gone silent.
+    // Followers with an unanswered request come last, because they may have gone silent.
     const unasked = this.#unasked().sort(
       (one, other) => Number(one.connection.isWaiting) - Number(other.connection.isWaiting),
     );

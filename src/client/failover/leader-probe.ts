@@ -73,7 +73,7 @@ export class LeaderProbe {
     if (this.#isCrowded) return;
     const { address, greeting } = this.silent;
     const skipped = [...this.#followerAddresses, leaderOf(this.#leader)?.address];
-    // Any other address may be a load balancer.
+    // An address that no member advertises may be a load balancer, so it is worth another try.
     const isDirect = isAdvertised(this.#leader, address);
     if (isDirect) skipped.push(address);
     const candidates = this.target.addresses
@@ -86,7 +86,7 @@ export class LeaderProbe {
     });
   }
 
-  /** The search for a path asks the followers too, so under a quota it gets their places. */
+  /** Closes the connections to followers, so that the search for another path fits the quota. */
   #makeRoom(): void {
     if (!this.#seeksPath) return;
     this.#isCrowded = true;

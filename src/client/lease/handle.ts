@@ -15,13 +15,13 @@ const NONE: readonly Handle[] = [];
 
 export class Handle {
   isReleased = false;
-  /** Its upgrades that have not settled. */
+  /** The number of this handle's upgrades that have not settled. */
   upgrades = 0;
-  /** Is called when the program reads its token or signal. */
+  /** Called when the program reads the token or the signal through this handle. */
   onRead: (() => void) | undefined = undefined;
-  /** The count of its lease in which it stands while the program has it. */
+  /** Which counter of the OwnedLease includes this handle while the program has it. */
   #use: 'works' | 'plainUses' | undefined;
-  /** That of a first handle is created when it is entered. */
+  /** A lease's first handle gets its turn only when a reentrant call enters it. */
   #turn: Turn | undefined;
   /** True while it relies on exclusivity. */
   #isWriter = false;
@@ -42,7 +42,7 @@ export class Handle {
     this.#isWriter = isWriter;
     if (parent === undefined) return;
     this.#enclosing = [parent, ...parent.#enclosing.filter(({ isReleased }) => !isReleased)];
-    // Inside a reader, asking for exclusivity is as good as an upgrade.
+    // An exclusive acquire inside a shared one is checked like an upgrade.
     const upgrades = isWriter && (ownedLease.keptOptions.mode === 'shared' || !parent.#isWriter);
     if (upgrades && this.#isOutdated) {
       const message = `${this.#refusal}, so the lease does not cover exclusive here`;
@@ -87,7 +87,7 @@ export class Handle {
     this.#isWriter = this.#hasUpgraded = false;
   }
 
-  /** The program has got it: as the lease of a withLock, or as the result of another call. */
+  /** Counts the handle as in use: by a withLock (`works`), or by any other call's result. */
   beginUse(use: 'works' | 'plainUses'): void {
     this.#use = use;
     this.ownedLease[use] += 1;

@@ -31,7 +31,7 @@ export async function until(
 
 /** How the kept leases stay alive in the cluster. */
 export interface Renewal {
-  /** The shortest TTL that depends on it, ms. */
+  /** The shortest TTL that depends on this renewal, in ms. */
   readonly ttlMs: number;
   renew(): Promise<unknown>;
 }
@@ -72,8 +72,8 @@ export async function awaitWork(
 }
 
 /**
- * Records that no work runs under the plain handles of `leases`. Resolves when those that a close
- * has already kept for such a handle are released.
+ * Records that no work runs under `leases` outside withLock. Resolves when the leases that a close
+ * has kept only for such work are released.
  */
 export async function giveUp(leases: readonly OwnedLease[], deadlineMs: number): Promise<void> {
   for (const lease of leases) lease.isGivenUp = true;

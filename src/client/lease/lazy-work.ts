@@ -7,7 +7,7 @@ import { ErrorCode, HoldfastError } from '../errors.js';
 const LAZY_TAGS: readonly unknown[] = ['Generator', 'Iterator Helper'];
 
 function lazyKindOf(value: object): string | undefined {
-  // A socket can be read too, but most of its methods return it.
+  // Writable streams pass: most methods of a socket return it, so work may return it by accident.
   if (Symbol.asyncIterator in value && !('write' in value)) return 'an async iterable or a stream';
   if (Symbol.toStringTag in value && LAZY_TAGS.includes(value[Symbol.toStringTag])) {
     return 'a generator';

@@ -40,12 +40,12 @@ export function runLocked<Result>(
   }
 }
 
-/** A lease that close() ended has an error too; one that the work released has none. */
+/** Why the lease has ended, also by close(). Undefined if it is held, or the work released it. */
 function knownLoss({ hold }: OwnedLease): HoldfastError | undefined {
   return hold.isLive ? undefined : hold.error;
 }
 
-/** The work of another withLock has returned, but not this one. Its caller keeps the original. */
+/** Copies a nested withLock's error without `workReturned`, which is not true of the outer work. */
 function withoutOtherWork(error: unknown): unknown {
   if (!(error instanceof HoldfastError && error.details.workReturned)) return error;
   const { message, outcome } = error;
@@ -53,7 +53,7 @@ function withoutOtherWork(error: unknown): unknown {
   return new HoldfastError(error.number, { message, outcome, details, cause: error });
 }
 
-/** These cannot happen before the safe deadline, which the work has kept. */
+/** These ends cannot precede the safe deadline, by which the work had returned, so are no loss. */
 const EXPIRIES: readonly (LeaseEnd | undefined)[] = ['expired', 'session_expired', 'max_hold'];
 
 /** The failure of a release, if it shows that the lease may have ended while the work ran. */

@@ -102,11 +102,11 @@ export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
    * the session of a detachable lease is still being extended, or a command's job never started.
    */
   isUnused = false;
-  /** Its unreleased handles that belong to a withLock. */
+  /** The number of unreleased handles that belong to a withLock. */
   works = 0;
-  /** Its other unreleased handles that the program has got. */
+  /** The number of other unreleased handles that the program has, such as from acquire(). */
   plainUses = 0;
-  /** True if the program has said that no work runs under those. */
+  /** True once `releaseAll` has said that no work runs under the handles in `plainUses`. */
   isGivenUp = false;
   /** True while the cluster keeps it for the program, although it has ended in this process. */
   isKept = false;
@@ -195,7 +195,7 @@ export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
     return `lease of ${this.name}`;
   }
 
-  /** No renewal reaches further, because a lease does not outlive its session. */
+  /** The most time that one renewal adds, because a lease does not outlive its session. */
   get reachMs(): number {
     return Math.min(this.ttlMs, this.#leaseSession?.ttlMs ?? this.ttlMs);
   }
@@ -271,7 +271,7 @@ export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
 
   /** As renew, but first extends the session, since no lease outlives its session. */
   async renewAsked(ttlMs: number, value: Uint8Array | null, deadlineMs: number): Promise<void> {
-    // Another call with the same request id may have counted this lease's changes.
+    // A replayable lease sends no order: another call with its request id may have counted too.
     const order = value === null || this.isReplayable ? null : ++this.#metadataOrder;
     const timeLeft = new TimeLeft(this.#shard.context.clock, deadlineMs);
     const raised = this.#leaseSession?.ensureTtl(ttlMs, deadlineMs);
@@ -279,12 +279,12 @@ export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
     if (!this.hold.isLive) throw this.hold.error ?? new HoldfastError(ErrorCode.StaleLease);
     await this.renew(ttlMs, { value, order }, timeLeft.ms).catch((error: unknown) => {
       if (order === null || !isRefusedForm(error)) throw error;
-      // A cluster below level 13 knows no order.
+      // A cluster below feature level 13 refuses the field `order`.
       return this.renew(ttlMs, { value, order: null }, timeLeft.ms);
     });
   }
 
-  /** A renewal that the program did not ask for. Its answer is of use for a whole TTL. */
+  /** A renewal that the program did not ask for. It waits a whole TTL for its answer. */
   renewInBackground(): Promise<void> {
     return this.renew(-1, null, this.ttlMs, true);
   }
@@ -442,7 +442,7 @@ export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
     this.#yieldSignal?.stop();
     this.#loop?.stop();
     if (this.#loop !== undefined) this.#shard.leader.unwatch(this);
-    // A cancelled repeat of its request id must not give a kept lease back.
+    // A kept lease stays registered, or cancelling a repeat of its request id would release it.
     if (!this.isKept) this.#shard.releases.removeUser(this, this);
     this.#leaseSession?.onLeaseChanged(this);
     this.#onEnd?.();

@@ -35,10 +35,10 @@ class OwnerCounts {
   /** The keys of `#names` whose count is 0; at most half of them. */
   #unusedNames = 0;
   readonly #scopes = new Map<OwnerScope, number>();
-  /** If it is known, a scope that is within every key of `#scopes`, or is that key. */
+  /** A cache for areKeptBy: a scope that equals or lies within every key of `#scopes`. */
   #inner: OwnerScope | undefined;
 
-  /** A Map searches past each deleted copy of a key, so a name that recurs is not deleted. */
+  /** Zero counts are purged in batches: deleting and adding one key repeatedly slows a Map. */
   countName(name: string, sign: 1 | -1): void {
     const names = this.#names;
     const before = names.get(name);
@@ -63,7 +63,7 @@ class OwnerCounts {
   /** True if an acquire of `names` in `scope` can be taken to keep every entry while it waits. */
   areKeptBy(scope: OwnerScope, names: readonly string[]): boolean {
     if (this.held < this.entries) return false;
-    // Branches share the context of acquires outside withLock, and may well compete for one lock.
+    // If the owner has one of `names` from outside withLock, a sibling branch may be its holder.
     if (names.some((name) => this.#names.get(name))) return false;
     let left = this.#scopes.size;
     let around: OwnerScope | undefined = scope;
@@ -71,7 +71,7 @@ class OwnerCounts {
       if (around === undefined) return false;
       if (this.#scopes.has(around)) left -= 1;
     }
-    // A scope without entries is no parent of later ones.
+    // Cache a scope that later acquires will pass. One without entries is skipped as a parent.
     this.#inner = scope.entries > 0 ? scope : scope.parent;
     return true;
   }

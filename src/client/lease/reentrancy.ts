@@ -19,11 +19,11 @@ interface Held {
   readonly isBlock: boolean;
 }
 
-/** Where a reentrant acquire stands. */
+/** The handles that enclose a reentrant acquire. */
 export interface Enclosing {
   /** The handle of the innermost running withLock. */
   readonly block: Handle;
-  /** That one, or the handle of a reentrant acquire in it that the caller has made before. */
+  /** `block`, or the handle of an earlier reentrant acquire that the caller made inside it. */
   readonly parent: Handle;
 }
 

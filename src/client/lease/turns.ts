@@ -10,16 +10,16 @@ import { assert } from '../../collections/assert.js';
 import { type Link, LinkedList } from '../../collections/linked-list.js';
 import type { KeptOptions } from './kept-options.js';
 
-/** What a writer needs. A reader needs 1, and no process has this many. */
+/** The size of an exclusive turn. A shared turn needs 1, so any number of readers fit. */
 const WHOLE = 2 ** 30;
 
 export class Turn {
   /** Is called when a turn that had to wait has come. It must not end a turn. */
   onCome: (() => void) | undefined;
   readonly #parent: Turn | undefined;
-  /** What the calls inside it share. */
+  /** The capacity that the calls inside this turn share. */
   readonly #size: number;
-  /** What it takes of its parent's size. */
+  /** How much of its parent's `#size` this turn takes. */
   readonly #need: number;
   readonly #waiting = new LinkedList<Turn>();
   #place: Link<Turn> | undefined;

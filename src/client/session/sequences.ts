@@ -125,20 +125,20 @@ export class Sequences {
   }
 
   /**
-   * The acknowledgement for the command `acknowledge`. The cluster takes no refused sequence behind
-   * a gap, so it has the lowest singles, even those on an acquire that may yet be refused.
+   * The acks for the command `acknowledge`: the lowest singles, even those that an acquire carries,
+   * since that may yet be refused. The cluster takes no ack of a refused sequence behind a gap.
    */
   acknowledgeLowest(): Acknowledgement {
     return this.#carryLowest(this.#singles, ACKNOWLEDGED_SINGLES_MAX);
   }
 
-  /** The cluster has applied all of it. */
+  /** Records that the cluster has applied this whole acknowledgement. */
   confirm({ cumulative, singles }: Acknowledgement): void {
     if (cumulative > this.#confirmed) this.#confirmed = cumulative;
     if (this.#singles.size > 0) for (const single of singles) this.#forget(single);
   }
 
-  /** The cluster may not have applied all of it, so its singles are sent again. */
+  /** The cluster may not have applied this acknowledgement, so its singles are sent again. */
   requeue({ singles }: Acknowledgement): void {
     for (const single of singles) if (this.#singles.has(single)) this.#unsent.add(single);
   }
@@ -175,7 +175,7 @@ export class Sequences {
     assert(to >= from, 'I6: the cumulative ack never falls');
     this.#cumulative = to;
     if (singles.size === 0) return;
-    // A long wait may end far below the newest sequence, so this walks the shorter of the two.
+    // After a long wait the range can be huge, so walk the range or the set, whichever is smaller.
     if (to - from <= singles.size) {
       for (let sequence = from + 1; sequence <= to; sequence += 1) this.#forget(sequence);
     } else {

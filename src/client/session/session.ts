@@ -32,7 +32,7 @@ export interface SessionOptions {
 export interface SessionCredentials {
   readonly id: string;
   readonly secret: string;
-  /** detach() adds these if there are several. Only a session of 0.2.0 needs them. */
+  /** detach() adds these if there are several. Only a session from version 0.2.0 needs them. */
   readonly parts?: readonly SessionPart[];
 }
 

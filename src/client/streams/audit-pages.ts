@@ -29,10 +29,10 @@ export interface WirePage {
   readonly next: number;
   readonly oldest: number;
   readonly revision: number;
-  /** At least so many events follow. Revisions jump, so their difference is no count. */
+  /** A lower bound on the events after this page. Revisions jump, so they cannot tell that. */
   readonly eventsLeft: number;
   readonly clusterId: string;
-  /** Of the state that was read: compare the times of the events with it alone. */
+  /** The cluster time of the read. Compare the times of the events only with this. */
   readonly clusterTimeMs: number;
 }
 
@@ -64,9 +64,9 @@ export interface AuditPlan {
   readonly deadlineMs?: number | undefined;
 }
 
-/** A page that is not waited for comes sooner than this: a node reads history in short slices. */
+/** A node must answer this soon after a request's `waitMs`, since it reads history in slices. */
 const SILENCE_MS = 8_000;
-/** For so long a node that is away may still have what the others have dropped. */
+/** How long to defer COMPACTED, because a node that does not answer may still have the events. */
 const COMPACTED_PATIENCE_MS = 10_000;
 
 export class AuditPages implements ConnectionListener {
@@ -158,9 +158,9 @@ export class AuditPages implements ConnectionListener {
     settleWith(call, reply);
   }
 
-  /** It is stopping, or leads no more: it answers reads as long as it is there. */
+  /** Ignores a notice that the node is stopping or no longer leads. */
   onNotice(): void {
-    // Nothing was asked of the node that only a leader gives.
+    // Any node serves audit pages for as long as it runs.
   }
 
   onClosed(connection: Connection, calls: Call[], error: HoldfastError): void {
@@ -168,7 +168,7 @@ export class AuditPages implements ConnectionListener {
     for (const call of calls) call.fail(error);
   }
 
-  /** Behind a balancer, the next connection may never reach the member that has the old events. */
+  /** Asks the member with the oldest events directly, because a balancer may never choose it. */
   async #askKeeper(request: PageRequest, { nodeId, until }: { nodeId: number; until: number }) {
     const isOld = request.from !== null && request.from < until;
     const page = isOld ? await this.#askMember(nodeId, { ...request, waitMs: 0 }) : undefined;
@@ -254,7 +254,7 @@ function operationFor({ prefix, from, limit, waitMs }: PageRequest): PackValue[]
   return [CommandKind.Audit, prefix, from, limit, waitMs];
 }
 
-/** Of two COMPACTED errors, the one from the node that has events again sooner. */
+/** Of two COMPACTED errors, returns the one with the lower `oldestRevision`. */
 function firstResuming(known: HoldfastError | undefined, other: HoldfastError): HoldfastError {
   const oldestOf = ({ details }: HoldfastError): number => details.oldestRevision ?? 0;
   return known !== undefined && oldestOf(known) < oldestOf(other) ? known : other;
@@ -275,7 +275,7 @@ function unanswered(error: HoldfastError, deadlineMs: number): HoldfastError {
   return new HoldfastError(ErrorCode.NoQuorum, { message, outcome: 'none', cause: error });
 }
 
-/** A node that answers so is left for another one. */
+/** The error for an unreadable page. It is retryable, so that another node is asked. */
 function malformed(what: string): HoldfastError {
   const message = `read the audit stream: ${what} that cannot be read`;
   return new HoldfastError(ErrorCode.BadRequest, { message, retryable: true });

@@ -23,7 +23,7 @@ const LISTENER: ConnectionListener = {
   },
 };
 
-/** A refusal of the caller holds for every member. Otherwise the first address says the most. */
+/** Prefers a refusal, which every member would repeat, and else the first address's failure. */
 function errorOf({ at }: Findings): HoldfastError {
   const all = [...at.values()];
   const refusal = all.find(({ kind }) => kind === 'refusal');

@@ -223,7 +223,7 @@ export class WatchStream implements ConnectionListener {
       this.#wantsSnapshot = true;
       this.#reconnect();
     } else if (error.number === ErrorCode.Unauthenticated) {
-      // An open connection is closed when its token is revoked, and the next may have a new one.
+      // A revoked token closes an open connection. Reconnect, as there may be a new token by now.
       if (isEverywhere && this.#node.connection === undefined) this.#end(error);
       else this.#reconnect();
     } else if (isFull && isEverywhere && !this.#hasBegun) {
