@@ -48,7 +48,7 @@ const TITLES = {
   access: 'Access',
   audit: 'Audit',
 };
-/** Their cursors, revisions and counts belong to one shard. */
+/** The views that cannot show all shards at once, because their cursors belong to one shard. */
 const VIEWS_OF_ONE_SHARD = ['sessions', 'limits', 'audit'];
 
 const container = browser.document.getElementById('app');
@@ -66,7 +66,7 @@ function ScopedPage({ login, address, map, scope }: Given) {
   const titles = scope.shard === '' ? TITLES : { ...TITLES, shards: 'Shards' };
   const view = Object.hasOwn(titles, address.view) ? (address.view as keyof typeof VIEWS) : '';
   const health = useHealth(may('status'), scope.shard);
-  // The silence of another shard is in the state of that shard.
+  // Only the serving node's shard counts here. Another shard's failure shows in its own state.
   const problem = scope.shard === scope.own ? health.problem : '';
   const isSilent = problem !== '' || login.isSilent;
   const leaderless = useLeaderless(may('status'), health.value, scope);

@@ -33,7 +33,7 @@ interface Shown {
 
 function ClusterState({ health, isStale }: { health: Health; isStale: boolean }) {
   const { leader_id: leader } = health;
-  // What a silent node last said must not look like good news.
+  // The node no longer answers, so show its last report in the past tense and without colour.
   if (isStale) return html`<a class="pill" id="up" href="#/">was ${upOf(health)}</a>`;
   return html`<a class="pill dot ${toneOf(health)}" id="up" href="#/">${upOf(health)}</a>
     <span class=${leader === null ? 'pill critical' : 'pill minor'} id="leader">

@@ -27,7 +27,7 @@ const DEADLINE_MS = 4_000;
 const WRITE_DEADLINE_MS = 20_000;
 const SLACK_MS = 1_000;
 
-/** It has no name, and this number in every shard. */
+/** The anonymous principal has no name, and has this number in every shard. */
 export const ANONYMOUS_PRINCIPAL = 1;
 
 export const NO_ANSWER = 'The node does not answer.';

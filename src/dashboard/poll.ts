@@ -68,7 +68,7 @@ export function usePolled<Value>(
         if (isWanted()) setAnswered({ key, value, atMs: Date.now(), problem: '' });
       } catch (error) {
         const problem = problemOf(error);
-        // An answer to another query must not pass for an old answer to this one.
+        // After a failure, keep the previous answer only if it was for the same key.
         if (isWanted())
           setAnswered((old) => ({ ...(old.key === key ? old : nothing), key, problem }));
         return 0;

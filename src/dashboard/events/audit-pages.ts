@@ -112,7 +112,7 @@ async function searchByPrefix(search: AuditSearch, first: number, found: Found):
     size *= PREFIX_GROWTH
   ) {
     const revision = Math.max(first, prefixFrom - size);
-    // The filter hides jumps. A range that begins within one is extended to the jump's start.
+    // The prefix filter hides revision jumps, so read one event without it to find a jump's start.
     const opening = await read<Answer>('v1/audit', { shard, revision, limit: 1 }, DEADLINE_MS);
     const start = Math.max(first, Math.min(revision, ...opening.events.map(startOf)));
     const rest = await readRange({ shard, prefix }, opening.next_revision, prefixFrom - 1, goesOn);
@@ -125,7 +125,7 @@ async function searchByPrefix(search: AuditSearch, first: number, found: Found):
   return { ...found, events, prefixFrom };
 }
 
-/** `newer` alone, unless it reaches down to `older`. */
+/** Joins two searched ranges. Returns only `newer` if there are revisions between them. */
 function joined(newer: Found, older: Found | null): Found {
   if (older === null || newer.prefixFrom > older.to + 1) return newer;
   const from = newer.from > older.to + 1 ? newer.from : older.from;

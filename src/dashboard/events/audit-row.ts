@@ -10,7 +10,7 @@ import { Time, UserText } from '../parts.js';
 import type { ClientNames } from '../sessions/client-names.js';
 import { EventBadge, EventSubject, labelOf, SPAN_EVENTS, subjectOf } from './event-text.js';
 
-/** The events whose principal is that of a lease, a wait or a session, and not who asked. */
+/** The event types whose `principal` owns the lease, wait or session, instead of having asked. */
 const TYPES_WITH_HOLDER: ReadonlySet<string> = new Set([
   ...SPAN_EVENTS,
   'yield_requested',
@@ -33,7 +33,7 @@ function whoOf(event: AuditJson, clients: ClientNames): string {
 }
 
 function detailsOf({ command, reason, detail, mark }: AuditJson): string {
-  // The operation of a note is its command already.
+  // Leave out `detail.operation`, which repeats the event's command.
   const fields = Object.entries({ ...detail, mark, operation: null }).flatMap(([name, value]) => {
     if (value === undefined || value === null) return [];
     return `${name}=${typeof value === 'string' ? shellWord(value) : JSON.stringify(value)}`;
@@ -54,7 +54,7 @@ export function isMatch(event: AuditJson, text: string, clients: ClientNames): b
   return columns.some((each) => printable(each).toLowerCase().includes(wanted));
 }
 
-/** The time of an event. That of a lease or a wait links to the lock's history in that second. */
+/** An event's time. For a lease or a wait, it links to the lock's history at that second. */
 function EventTime({ event, offsetMs }: { event: AuditJson; offsetMs: number }) {
   const { type, name, wall_time_ms: recordedMs } = event;
   const unixMs = recordedMs ?? event.cluster_time + offsetMs;

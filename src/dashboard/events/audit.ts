@@ -53,7 +53,7 @@ function useAuditPage(shown: ViewProps): Polled<AuditPage> {
   const { to = '' } = address.parameters;
   const text = searchTextOf(address);
   const last = /^\d{1,16}$/.test(to) ? Number(to) : Number.POSITIVE_INFINITY;
-  // The read of a search has the searched text as its name, so every search would find itself.
+  // A search is audited with its text as the event's name, so it would always find itself.
   const isHidden = (event: AuditJson): boolean =>
     hidesReads(shown) && isOwnRead(event, caller) && (text === '' || event.name !== '');
   const select = async (events: readonly AuditJson[]): Promise<AuditJson[]> => {
@@ -80,7 +80,7 @@ function rangeOf({ from, to }: AuditPage, isSearch: boolean): string {
 /** The last revision of the next page; null if there is none. */
 function olderOf({ events, from, prefixFrom, oldest }: AuditPage): number | null {
   if (prefixFrom > oldest) return prefixFrom - 1;
-  // A text that begins no older name is probably meant for another column.
+  // If no older name starts with the text, it may be in another column, so offer older events.
   return from > oldest && events.every(({ revision }) => revision >= from) ? from - 1 : null;
 }
 

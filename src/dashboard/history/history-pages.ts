@@ -28,13 +28,13 @@ export interface History {
   readonly createdMs: number | null;
   /** Where the next page begins; null if the range is complete. */
   readonly next: string | null;
-  /** Of the spans that were read last, the one that ended last. */
+  /** The span of the last page that ended latest. */
   readonly last: SpanJson | undefined;
-  /** True if it has more than the first page. */
+  /** True if the user has loaded further pages. */
   readonly isContinued: boolean;
-  /** True if it is read again when the lock changes. */
+  /** True if the history is read again when the lock changes. */
   readonly isLive: boolean;
-  /** The state of the lock before it was read. */
+  /** The lock's `state`, as useHistory got it before this read. */
   readonly state: string | null;
   readonly readAtMs: number;
 }

@@ -13,7 +13,7 @@ import { RangeForm } from './range-form.js';
 import { SpanList } from './span-list.js';
 import { Timeline } from './timeline.js';
 
-/** How far a history reaches that has several pages. */
+/** Says how many spans are shown and up to what time, for a history with several pages. */
 function reachText(history: History): string {
   const { spans, next, last, readAtMs } = history;
   const count = counted(spans.length, 'span');

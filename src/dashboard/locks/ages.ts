@@ -8,7 +8,7 @@ import type { SpanJson } from '../../views/json-types.js';
 import { ESTIMATE_MARK } from '../parts.js';
 import type { Lock, Owner } from './requests.js';
 
-/** The two clocks may differ by this much without an outage. */
+/** An age by the wall clock may be this much below the age in cluster time and still be used. */
 const TOLERANCE_MS = 1_000;
 
 export interface Age {
@@ -26,7 +26,7 @@ export function ageOf(owner: Owner, lock: Lock, spans: readonly SpanJson[]): Age
   const countedMs = lock.cluster_time - owner.since;
   const span = spans.findLast((each) => each.shard === lock.shard && isSpanOf(owner, each));
   const recordedMs = Date.now() - (span?.start_ms ?? Number.POSITIVE_INFINITY);
-  // If it is shorter, the span is not the start of the lease, or the browser's clock is behind.
+  // A shorter recorded age means that the lease began earlier, or the browser's clock is behind.
   const isRecorded = recordedMs >= countedMs - TOLERANCE_MS;
   const isEstimated = !isRecorded || span?.is_estimated === true;
   const text = formatDuration(isRecorded ? recordedMs : countedMs);

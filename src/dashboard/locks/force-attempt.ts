@@ -44,7 +44,7 @@ function afterFailure({ target, key: earlierKey }: Attempt, key: string, error: 
         : `Token ${target.token} no longer holds this lock`;
     return { target, isOutdated: true, problem: `${what}, so nothing was ended.` };
   }
-  // The refusal of a retry says nothing about the request before it.
+  // A refused retry leaves the outcome unknown, because the first request may have been applied.
   const isRefused = error instanceof NodeError && error.isRefusal && earlierKey === undefined;
   if (isRefused) return { target, problem: problemOf(error) };
   return { target, key, problem: `${problemOf(error)} ${UNKNOWN}` };

@@ -48,7 +48,7 @@ function Heading({ sort, address }: { sort: Sort; address: Address }) {
   </th>`;
 }
 
-/** The oldest holder, after what the lock has beyond one ordinary holder. */
+/** Badges for readers, permits or a delay, followed by the oldest holder. */
 function Use({ lock, clients }: { lock: Lock; clients: ClientNames }) {
   const { holder, holder_count: count, delay } = lock;
   const usage = usageText(lock);

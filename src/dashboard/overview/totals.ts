@@ -32,7 +32,7 @@ function stateTile({ members, leader_id: leader, node }: Health): readonly [stri
 /** With shards, the verdict is on all of them, whichever is shown. */
 function Verdict({ health, scope: { states }, isSilent }: Shown) {
   const worst = worstOf(states);
-  // What a silent node last said must not look like good news.
+  // While the node does not answer, its last report must not show as healthy.
   const tone = isSilent ? '' : (worst?.tone ?? toneOf(health));
   const leader = health.leader_id === null ? 'no leader' : `node ${health.leader_id} leads`;
   const summary = worst ? summaryOf(worst, states.length) : `${leader}, term ${health.term}`;

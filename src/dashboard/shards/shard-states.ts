@@ -17,7 +17,7 @@ const UNKNOWN: Reading = {
   sync: null,
 };
 
-/** What a silent shard last said must not look like good news, so a failure keeps nothing. */
+/** A failed read keeps nothing of the previous one, or a silent shard would look healthy. */
 async function readShard(shard: string, mayReadHealth: boolean): Promise<Reading> {
   try {
     const { attached } = await read<ShardMap>('v1/shards', { shard });

@@ -6,7 +6,7 @@
 import type { Holder, Lock, Waiter } from '../locks/requests.js';
 import { ANONYMOUS_PRINCIPAL } from '../node.js';
 
-/** Of a lock's holders, and of its waiters, so many are drawn. One more node counts the rest. */
+/** The most holders, and the most waiters, drawn for a lock. One more node counts the rest. */
 export const PARTIES_DRAWN_MAX = 4;
 
 export type GraphNode =
@@ -35,7 +35,7 @@ interface Party {
   readonly node: GraphNode & { readonly kind: 'party' };
   readonly holds: Set<Lock>;
   readonly awaits: Set<Lock>;
-  /** Those of both through which it lies on a cycle. */
+  /** The locks of `holds` and `awaits` through which this party lies on a cycle. */
   readonly cyclic: { readonly holds: Set<Lock>; readonly awaits: Set<Lock> };
 }
 

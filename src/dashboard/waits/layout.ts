@@ -15,7 +15,7 @@ export interface Box {
 
 export type Point = readonly [x: number, y: number];
 
-/** As a box, it encloses the drawing. */
+/** A placed group. Its own box encloses the whole drawing. */
 export interface Layout extends Box {
   readonly isHorizontal: boolean;
   /** In the order of the group's nodes. */

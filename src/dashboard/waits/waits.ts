@@ -14,7 +14,7 @@ import type { ViewProps } from '../view.js';
 import { Drawing } from './drawing.js';
 import { type Group, groupsOf } from './graph.js';
 
-/** Each takes a request of its own. */
+/** The most locks that one search adds to the graph. Each takes a request of its own. */
 const LOCKS_READ_MAX = 50;
 const LONGEST_QUEUES = {
   sort: 'waiters',
@@ -27,7 +27,7 @@ const FIGURE_FRAME = 18;
 
 interface Contention {
   readonly page: LockPage;
-  /** Those with a lock that matches the search. */
+  /** The groups that have a lock that matches the search. */
   readonly groups: readonly Group[];
   /** True if further locks have waiters. */
   readonly isCut: boolean;
@@ -59,7 +59,7 @@ async function readContention(scope: Scope, text: string): Promise<Contention> {
   const others = text === '' || matching.length === 0 ? [] : awaitedOf(await search(''));
   const names = [matching, others].flatMap((each) => each.slice(0, LOCKS_READ_MAX));
   let locks = await readLocks([...new Set(names)]);
-  // The locks are read at different times. What two rounds both show was true all at once.
+  // Reads at different times can show a false cycle, so keep only what a second round confirms.
   if (groupsOf(locks).some(({ cycleLocks }) => cycleLocks > 0)) {
     const again = await readLocks(locks.map(({ name }) => name));
     const later = new Map(again.map((lock) => [lock.name, lock]));
