@@ -19,7 +19,7 @@ import type { IoThreads } from './threads/io-threads.js';
 import { acceptedOrigin, trustedOrigin } from './tls/caller-certificate.js';
 import { TlsHandshakes } from './tls/tls-handshakes.js';
 
-/** An address with this many unproven connections makes room itself, instead of the others. */
+/** On a full port, an address with this many unproven connections loses its own oldest one. */
 const UNPROVEN_OWN_MIN = 8;
 /** A connection that is no longer allowed has this long to receive the replies under way. */
 const DISMISS_MS = 250;
@@ -305,7 +305,7 @@ export class Acceptor implements OpenPort {
     return entry;
   }
 
-  /** A node with TLS says nothing, because the caller might take plain text for a lack of TLS. */
+  /** Refuses a socket. A TLS node sends no reason, since plain text would suggest it lacks TLS. */
   private turnAway(socket: Socket, refusal: ToldDropReason): null {
     this.count(socket, refusal);
     const { options } = this;
@@ -323,7 +323,7 @@ export class Acceptor implements OpenPort {
     const { port, policy, screensPlainText = false } = this.options;
     const entry = this.accepted.get(socket);
     if (entry === undefined || socket.destroyed) return;
-    // In plain text the peer port would trust this caller as a member.
+    // Plain text would let any caller pose as a member, so with auth it must come from loopback.
     const isStranger =
       port === 'peer' && policy.wasAuthEnabled && !isLoopback(entry.source.address);
     if (isStranger || (policy.isTlsRequired && !screensPlainText)) this.refuse(entry, 'plain_text');

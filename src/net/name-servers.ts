@@ -11,7 +11,7 @@ import fs from 'node:fs';
 import { isIP } from 'node:net';
 
 const QUERY_MS = 2_000;
-/** With these a server says that it has no such record. */
+/** The error codes with which a name server says that it has no such record. */
 const ABSENT: ReadonlySet<unknown> = new Set(['ENOTFOUND', 'ENODATA']);
 
 /** The words of each line, without comments. */

@@ -1,4 +1,4 @@
-/** Reads the start of an answer, because a wrong address may lead to one without an end. */
+/** Reads only the start of a response body, because a wrong URL may lead to an endless one. */
 
 /** Resolves with at most `bytesMax` bytes. It ends the source if that has more. */
 export async function readStart(

@@ -74,11 +74,11 @@ export class TcpServer {
   private readonly acceptor: Acceptor;
   private readonly budget = new InputBudget(() => this.acceptor.onWork());
   private readonly sockets = new Map<ByteSocket, ClientSocket>();
-  /** Those that hold a large incomplete frame before their handshake, oldest first. */
+  /** The sockets that hold a large incomplete frame before their handshake, oldest first. */
   private readonly earlyFrames = new Set<ByteSocket>();
-  /** Those that the acceptor still counts as without a handshake. */
+  /** The sockets that the acceptor still counts as without a handshake. */
   private readonly unproven = new Map<ByteSocket, ClientSocket>();
-  /** Those that were opened for a single watch or audit stream. */
+  /** The sockets that were opened for a single watch or audit stream. */
   private readonly streams = new Set<ByteSocket>();
   private readonly frameTimeoutMs: number;
   private sweepTimer: NodeJS.Timeout | null = null;

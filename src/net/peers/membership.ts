@@ -105,7 +105,7 @@ export function judgeHello(hello: PeerHello, membership: Membership): PeerHelloR
   }
   if (hello.featureLevel < membership.clusterFeatureLevel) {
     const levels = `${hello.featureLevel}, wanted at least ${membership.clusterFeatureLevel}`;
-    // Below the floor, the upgrade of one more node may pause the cluster, and be final.
+    // Below FEATURE_LEVEL_FLOOR, one more node's upgrade may pause the cluster and be irreversible.
     const remedy =
       hello.featureLevel < FEATURE_LEVEL_FLOOR
         ? OLD_CLUSTER_ADVICE

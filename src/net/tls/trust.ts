@@ -23,7 +23,7 @@ export interface Trust {
 export interface ChainSummary {
   /** The keys of its CAs, the nearest first. Empty if no path to a trusted CA was found. */
   readonly caKeys: readonly string[];
-  /** Without a path: the keys of all CAs that were trusted, since any may be its own. */
+  /** Without a path: the keys of all CAs that were trusted, since any may be the issuer. */
   readonly possibleKeys?: readonly string[];
   readonly revocationIds: readonly string[];
   readonly expiryMs: number;
