@@ -76,7 +76,7 @@ export class Exporter {
     if (this.failures.length > 0) throw this.failures[0];
   }
 
-  /** It polls, because a prefix or the caller's rights may hide the event of a new shard. */
+  /** Polls for new shards, because a prefix or the caller's rights may hide their events. */
   private async watchLayout(): Promise<void> {
     const { isOnce, stop } = this.plan;
     for (let hasNews = true; hasNews || !isOnce; ) {
@@ -209,10 +209,10 @@ export class Exporter {
       if (!skipsLost || !isHoldfastError(error, 'COMPACTED')) throw error;
       const start = await source.pages.oldest();
       if (start === undefined) return undefined;
-      // A balancer may have hidden the member that has the events.
+      // If some member has the events after all, a balancer chose another one, so try once more.
       const from = position.next ?? 0;
       if (!isRetry && start.revision <= from) return this.nextPage(stream, true);
-      // After damage, the events go on later than the oldest one.
+      // A gap from damage lies after the oldest event, so resume at the next revision that is kept.
       const later = [start.revision, error.details.oldestRevision ?? 0].filter((at) => at > from);
       if (later.length === 0) throw error;
       const oldest = Math.min(...later);

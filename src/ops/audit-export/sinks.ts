@@ -57,7 +57,7 @@ export class FileSink implements Sink {
   private isFresh(event: Json): boolean {
     const cluster = clusterOf(event);
     if (!this.last.has(cluster)) {
-      // The events of other shards may follow this one's last.
+      // Search backwards, because events of other shards may follow this shard's last line.
       const lines = lastLinesWith(this.file, OPENING + cluster);
       this.last.set(cluster, 0);
       this.remember(lines.map((line) => JSON.parse(line) as Json));

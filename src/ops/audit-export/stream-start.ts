@@ -1,4 +1,4 @@
-/** Finds where the audit stream begins, and says so if a reader could assume more. */
+/** Finds where the audit stream begins, and warns if older events may be missing from it. */
 import { setTimeout as delay } from 'node:timers/promises';
 import { ErrorCode, HoldfastError, isHoldfastError } from '../../client/errors.js';
 import type { AuditPages, WirePage } from '../../client/streams/audit-pages.js';

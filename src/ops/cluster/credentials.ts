@@ -117,7 +117,7 @@ export type TokenOrigin =
   | { readonly kind: 'file'; readonly file: string }
   | { readonly kind: 'command'; readonly command: TokenCommand };
 
-/** By their lines. A process reads its flags several times, but starts a command only once. */
+/** Token commands by command line, so that reading the flags again does not start a second one. */
 const commands = new Map<string, TokenCommand>();
 
 function commandOrigin(option: string, line: string, environment: NodeJS.ProcessEnv): TokenOrigin {
@@ -127,7 +127,7 @@ function commandOrigin(option: string, line: string, environment: NodeJS.Process
   return { kind: 'command', command };
 }
 
-/** A flag wins over a variable, and the variable with a command over that with a token. */
+/** A flag wins over a variable, and HOLDFAST_AUTH_TOKEN_COMMAND over HOLDFAST_AUTH_TOKEN. */
 export function tokenOriginOf(input: Flags, environment = process.env): TokenOrigin | undefined {
   const [file, line] = [input.text('auth-token-file'), input.text('auth-token-command')];
   if (line !== undefined) {

@@ -13,7 +13,7 @@ const PATIENCE_MS = 2_000;
 interface Start {
   readonly nodeId: number;
   readonly revision: number;
-  /** Of the first event that the caller may see; '' without the verb audit. */
+  /** The time of the first event that the caller may see; '' without the verb audit. */
   readonly time: string;
 }
 

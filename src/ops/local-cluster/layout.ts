@@ -16,7 +16,7 @@ const LOOPBACK = '127.0.0.1';
 export const NODE_FLAGS: readonly string[] = ['--max-semi-space-size=16', '--v8-pool-size=1'];
 export const NODE_ENVIRONMENT: Readonly<Record<string, string>> = {
   UV_THREADPOOL_SIZE: '2',
-  // Temporary directories are often in memory.
+  // Temporary directories are often on tmpfs, which a node would otherwise refuse.
   HOLDFAST_UNSAFE_STORAGE: 'true',
 };
 

@@ -8,7 +8,7 @@ import {
 import { OptionError } from '../terminal/option-error.js';
 
 const ADVICE = '--revision-floor above every token granted so far (holdfast guard show)';
-/** No restore follows a check sooner. It also covers an operator's clock that is a little slow. */
+/** Tokens may be this far ahead unreported: no restore comes sooner, and a clock may be slow. */
 const SLACK_SECONDS = 5;
 
 /**

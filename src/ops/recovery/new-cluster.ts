@@ -70,7 +70,7 @@ export interface NewClusterPlan {
   /** When the state was saved, in seconds since 1970. */
   readonly savedAt: number;
   readonly revisionFloor: number;
-  /** The least wait, even if the operator trusts the estimate; null for none. */
+  /** The shortest grace period, even if the operator trusts the estimate; null for none. */
   readonly graceMs: number | null;
   /** The ids of the clusters whose nodes must stop when they meet the new one. */
   readonly replaces: readonly string[];
@@ -124,7 +124,7 @@ async function inputsOf(plan: NewClusterPlan, mark: RestoreMark): Promise<Restor
   const { savedAt, revisionFloor, machine } = plan;
   const graceMs = Math.max(mark.estimateMs, allowedHoldMs(machine.settings));
   const secondsNow = (): number => Math.floor(Date.now() / MS_PER_S);
-  // Within the second in which the state was saved, a right clock would look like one that is slow.
+  // demandClockPast would refuse a correct clock in the second in which the state was saved.
   if (secondsNow() === savedAt) await delay(MS_PER_S);
   const unixSeconds = secondsNow();
   const ageSeconds = Math.max(0, unixSeconds - savedAt);

@@ -13,7 +13,7 @@ import { type Endpoint, formatEndpoint, splitAddress } from '../../wire/client/t
 import { RestoreRefused } from './restore-refused.js';
 
 export interface OldCluster {
-  /** The ids that it has had, the newest first. */
+  /** The cluster ids that the old cluster has had, the newest first. */
   readonly ids: readonly string[];
   readonly peers: readonly string[];
 }
@@ -42,9 +42,9 @@ async function look(address: string, old: OldCluster, given: PeerCredentials): P
 
 export interface ReplacingPlan {
   readonly members: readonly MemberAddress[];
-  /** True: the result replaces nothing, so the old cluster may run. */
+  /** True if the new cluster is only a copy, so that the old one may keep running. */
   readonly isCopy?: boolean;
-  /** To ask whatever answers at an address for its cluster. */
+  /** The credentials for asking a node at an old address which cluster it belongs to. */
   readonly credentials?: PeerCredentials;
 }
 

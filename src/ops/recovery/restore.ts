@@ -23,7 +23,7 @@ export interface RestorePlan extends ReplacingPlan {
   /** The directory to create. */
   readonly to: string;
   readonly revisionFloor: number;
-  /** The least wait, even if the operator trusts the estimate; null for none. */
+  /** The shortest grace period, even if the operator trusts the estimate; null for none. */
   readonly graceMs: number | null;
   /** The operator's reason; '' for none. */
   readonly reason: string;
@@ -48,7 +48,7 @@ function placementOf({ shard, layout }: RestorePlan, saved: Layout): RestoredLay
   );
 }
 
-/** The backup may be of another shard, whose nodes go on running. */
+/** The cluster that the restore replaces. A backup from another shard leaves that one running. */
 function oldClusterOf(machine: LockMachine, place: Placement, records: BackupRecord[]): OldCluster {
   const listed = shardNumbered(place, place.self)?.cluster_id ?? [];
   const own = place.self === machine.shards.self ? lineageOf(machine) : [];

@@ -72,10 +72,10 @@ async function differencesOf(shards: readonly Shard[]): Promise<string[]> {
   return named([...new Set(others.flatMap((texts) => differingRecords(first, texts)))]);
 }
 
-/** It first waits for the changes that are on their way between the shards. */
+/** Throws CONFLICT if the shards' configurations still differ after pending changes arrive. */
 export async function demandEqualConfig(set: ShardSet, shards: readonly Shard[]): Promise<void> {
   if (await awaitEqualConfig(set, shards)) return;
-  // Such a shard exchanges nothing, so its upgrade may be all that is missing.
+  // A shard below the feature level exchanges no changes, so advise its upgrade first.
   for (const shard of shards) await demandLevel(set, shard);
   const records = (await differencesOf(shards)).join(', ');
   throw conflict(
@@ -85,7 +85,7 @@ export async function demandEqualConfig(set: ShardSet, shards: readonly Shard[])
   );
 }
 
-/** The records by which `to` would allow more than it does, with the configuration of `from`. */
+/** The records that would allow more at `to` if it got the configuration of `from`. */
 export async function widenedBy(from: Shard, to: Shard): Promise<string[]> {
   const [present, wanted] = await Promise.all([readConfig(to.link), readConfig(from.link)]);
   return named(widenings(present.config, wanted.config));
@@ -104,7 +104,7 @@ export async function takeRevocations(from: Shard, to: Shard): Promise<void> {
   await send(to, changes);
 }
 
-/** `wanted`, with what `present` has of these principals. */
+/** Returns `wanted`, plus the principals in `names` and their tokens from `present`. */
 function withPrincipals(wanted: Config, present: Config, names: readonly string[]): Config {
   const config = new Map(wanted);
   for (const kind of ['principal', 'token'] as const) {

@@ -76,7 +76,7 @@ class Move {
   private readonly targets: readonly number[];
   /** Maps each paused source to one of its targets, and to the time that the pause has left. */
   private readonly pauses = new Map<Shard, { toShard: number; left: TimeLeft }>();
-  /** Has a test for each source that has kept slots, and how long it has kept them. */
+  /** For each source that has kept slots: a test for its lasting locks, and when to name them. */
   private readonly blocked = new Map<
     Shard,
     { test(lock: LockSummary): boolean; quiet: TimeLeft }

@@ -32,13 +32,13 @@ export async function graceOf(
 ): Promise<number> {
   const estimateMs = Math.max(plan.graceMs ?? 0, ...statuses.map((each) => each.grace_ms_needed));
   const allowedMs = Math.max(...(await Promise.all(all.map(allowedAt))));
-  // A shard that an interrupted rejoin has attached no longer reports the needs of its backup.
+  // A shard that an interrupted rejoin has attached reports only the grace that it has left.
   const leastMs = Math.max(estimateMs, ...statuses.map((each) => each.grace_ms_left));
   if (leastMs >= allowedMs || (await plan.trustsEstimate?.(leastMs))) return leastMs;
   return allowedMs;
 }
 
-/** The source goes first, so that the others do not get the administrator of its restore. */
+/** Opens `source` first, so that its restore's administrator is not copied to the other shards. */
 export async function openShards(
   set: ShardSet,
   source: Shard,

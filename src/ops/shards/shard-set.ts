@@ -93,7 +93,7 @@ export class ShardSet {
     return link;
   }
 
-  /** Leaves the join token, if the shard was reached with one. */
+  /** Switches the shard's link from a join token, if it used one, to the operator's credentials. */
   useOwnCredentials(shard: Shard): void {
     const { operator, addresses, clusterId } = shard.link;
     if (operator !== this.operator) shard.link = this.link(addresses, this.operator, clusterId);

@@ -62,7 +62,7 @@ export interface ClusterReport {
   readonly findings: Findings;
   /** Descriptions of what could not be verified. */
   readonly unproven: readonly string[];
-  /** The same for disks that nobody asked about by their ports. These do not fail the check. */
+  /** Unverified disks, if neither --http nor a scrub was asked for. They do not fail the check. */
   readonly unknownDisks?: readonly string[];
 }
 

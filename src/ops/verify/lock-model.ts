@@ -50,10 +50,10 @@ export class LockModel {
   private readonly delays = new Map<number, Delay>();
   /** By place, in order. */
   private readonly waits = new Map<number, LeaseOptions>();
-  /** Of holders and delays. */
+  /** The permits that holders and delays have together. */
   private permitsTaken = 0;
   private capacities: ValueCounts | undefined;
-  /** Each is true once nothing of its kind can be left from before the stream. */
+  /** Each is true once no holder, delay or wait from before the stream's start can remain. */
   private readonly knows: { holders: boolean; delays: boolean; waits: boolean };
 
   constructor(
@@ -74,8 +74,8 @@ export class LockModel {
   }
 
   /**
-   * True if the stream shows no use of the lock now, and no holder or waiter from before the stream
-   * can have outlasted its last change. Only locks that were in use back then stay otherwise.
+   * True if the model may drop this lock: the stream shows no use of it now, and no holder or
+   * waiter from before the stream can have outlasted its last change.
    */
   get isForgettable(): boolean {
     const { holders, waits } = this.knows;
@@ -171,7 +171,7 @@ export class LockModel {
     this.capacities.add(capacity, sign);
   }
 
-  /** An exclusive lease proves that there is no other. After a fault, this prevents repeats. */
+  /** Forgets holders and delays, which an exclusive lease rules out, so no fault is repeated. */
   private clear(): void {
     this.holders.clear();
     this.delays.clear();

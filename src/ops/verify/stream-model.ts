@@ -68,7 +68,7 @@ export class StreamModel {
   take(json: Json): void {
     const event = lockEventOf(json);
     const { type, revision, name } = event;
-    // Revisions jump only here, and the event names the one before it.
+    // Only these two types skip revisions. Their `place` is the previous event's revision.
     const mayJump = type === 'shards' || type === 'jumped';
     if (mayJump && event.place < this.next) this.next = Math.max(this.next, revision);
     this.countUp(revision, name);
