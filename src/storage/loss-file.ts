@@ -28,7 +28,7 @@ function readLoss(file: string, clusterId: string): Loss | undefined {
   );
 }
 
-/** Throws LogError if the file is damaged. After a failed write the node runs on, and knows. */
+/** Throws LogError if the file is damaged. A failed write only calls `onFailure`. */
 export function openLossFile(
   dataDirectory: string,
   clusterId: Uint8Array,

@@ -301,7 +301,7 @@ export async function cutHistory(
   for (const first of ifThere(() => listSegments(history), [])) {
     const directory = segmentDirectory(history, first);
     const found = faultsOf(directory);
-    // Missing entries are reported at the sound segment behind them.
+    // The scrub reports missing entries as a fault of the intact segment that follows them.
     const isGap = ({ index }: HistoryFault): boolean => index > 0 && index < first;
     if (found.some(isGap)) recordGap(dataDirectory, first);
     if (found.every(isGap)) continue;
