@@ -20,7 +20,7 @@ export function auditPageOf(reply: Reply): Json {
     oldest_revision: Number(oldest),
     revision: Number(revision),
     cluster_id: clusterId,
-    // A node of 0.6.0 does not count them, and its elections skip no revisions.
+    // A node of version 0.6.0 sends no count, but its elections skip no revisions.
     events_left: Number(left ?? Math.max(0, Number(revision) + 1 - Number(next))),
     cluster_time: reply.clusterTimeMs,
   };

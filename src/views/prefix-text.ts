@@ -1,4 +1,4 @@
-/** Shows a prefix of lock names. It has no star, because people type what they have seen. */
+/** Shows a prefix of lock names without a `*`, which users would otherwise copy into rules. */
 
 /** For a sentence. */
 export function prefixText(prefix: string): string {

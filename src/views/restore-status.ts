@@ -1,6 +1,6 @@
 /** What a restored cluster waits for, in the words of both the nodes and the commands. */
 
-/** What still calls the cluster that a restored one replaces. The numbers are in the status. */
+/** Which part of the old cluster still contacts a restored one, as the counter `restore_caller`. */
 export const Caller = { None: 0, Node: 1, Shard: 2 } as const;
 export type Caller = (typeof Caller)[keyof typeof Caller];
 
@@ -21,7 +21,7 @@ export const CLOSED_TEXT =
 
 type Answer = { readonly counters: Readonly<Record<string, number>> };
 
-/** The worst that any of the nodes reports. */
+/** The most serious Caller that any of the nodes reports. */
 export function callerOf(answers: readonly Answer[]): Caller {
   return Math.max(0, ...answers.map(({ counters }) => counters['restore_caller'] ?? 0)) as Caller;
 }

@@ -1,5 +1,5 @@
 /**
- * Finds the slips in a rule that make it cover other names or callers than its author meant.
+ * Finds slips: mistakes that make a rule cover other names or callers than meant, as in `jobs/*`.
  *
  * Only what a user has just written is judged. The lock machine accepts every such rule, because
  * stored ones must replay and shards copy them. Lifting a rule is never a slip.
@@ -8,7 +8,7 @@ import type { Condition } from '../schema/binding-claims.js';
 import { VERB_ROWS, type Verb } from '../schema/verbs.js';
 
 export interface Slip {
-  /** As HTTP names it. */
+  /** The field with the mistake, as the HTTP API names it. */
   readonly field: string;
   /** Says what is wrong, what to write, and which option confirms it. */
   readonly message: string;

@@ -117,8 +117,8 @@ export interface Tolerance {
 }
 
 /**
- * The verdict of somebody who has asked each node. It equals the leader's own, so it leaves out a
- * voter that cannot reach the leader, which never hears that this voter is sound.
+ * Computes the tolerance from each node's answer. To agree with the leader's own verdict, it leaves
+ * out a voter that cannot reach the leader, because the leader never hears that this one is sound.
  *
  * @param leader the serving leader; 0 for none
  */

@@ -22,7 +22,7 @@ export type UsagePage = {
 };
 
 export interface TenantUsage {
-  /** Null for the principals that have none. */
+  /** Null in the row for the principals that have no tenant. */
   readonly tenant: string | null;
   readonly used: Counts;
   readonly quota: Limits;

@@ -88,7 +88,7 @@ class SessionHistory {
         return this.holds.has(token);
       case 'ended':
       case 'share_ended':
-        // Any session's command can expire an overdue lease.
+        // Causing an expiry proves no ownership: any session's command can end an overdue lease.
         return this.holds.delete(token) || (isAsker && event['cause'] === 'released');
       case 'expelled':
         return isAsker;

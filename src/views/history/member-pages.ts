@@ -137,14 +137,14 @@ class PageReader {
     else this.isDone = true;
   }
 
-  /** The spans that began before the gap have been returned. */
+  /** Moves the cursor on, once the spans that are open at the start of a gap are returned. */
   private endOpenSpans(): void {
     const open = this.cursor.position;
     const position = { ...open, is_open: false, skip: 0, after: open.revision - 1 };
     this.cursor = { ...this.cursor, position, isBeforeGap: false };
   }
 
-  /** No member has the next part. Open spans come first, because they may end in the gap. */
+  /** Skips a part that no member has, after reading the spans that are open where it begins. */
   private passGap(lacking: readonly HistoryPart[]): void {
     const { position, isBeforeGap, atMs, untilMs } = this.cursor;
     if (isBeforeGap) {
@@ -160,9 +160,9 @@ class PageReader {
       .filter(({ next }) => next.revision > position.revision)
       .sort((one, other) => one.next_ms - other.next_ms);
     const endMs = resumed?.next_ms ?? null;
-    // Open spans that nobody has may have begun at any time.
+    // If no member has the open spans, they may have begun at any time, so the gap starts early.
     const startMs = position.is_open ? this.cursor.sinceMs : atMs;
-    // A node looks before the range if a clock was set back there.
+    // If a clock was set back, a node may report a gap that ends before the range. Skip that.
     const isEarlier = position.revision === 0 && endMs !== null && endMs < startMs;
     if (!isEarlier) this.gaps.push(this.gap(startMs, endMs, ...this.reasonOf(lacking, endMs)));
     this.cursor = { ...this.cursor, isSoleOwner: false };

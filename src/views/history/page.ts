@@ -36,7 +36,7 @@ export interface Cursor extends TimeRange {
   readonly position: HistoryPosition;
   /** The answer is complete up to this time, apart from its gaps. */
   readonly atMs: number;
-  /** True while the spans are read that are open where a gap begins. */
+  /** True while reading the spans that are still open where a gap begins. */
   readonly isBeforeGap: boolean;
   /** The member that has answered last, and so can go on without a replay; 0 for none. */
   readonly nodeId: number;

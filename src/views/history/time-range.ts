@@ -1,6 +1,6 @@
 /**
- * Reads the range of a history query from times as people type them. A time stands for as much as
- * it leaves open: `03:12` for that minute, and a date for that day.
+ * Reads the range of a history query from times as people type them. A time covers its smallest
+ * unit: `03:12` means that whole minute, and a date that whole day.
  */
 import { millisecondsOf } from '../durations.js';
 import { localOffsetAt, midnightOf } from './calendar.js';
@@ -61,7 +61,7 @@ function offsetOf(
   return (sign === '-' ? -1 : 1) * (Number(hours) * HOUR_MS + Number(minutes) * MINUTE_MS);
 }
 
-/** When a clock shows `shownMs`: twice if it is put back then, and never if it is put forward. */
+/** The moments at which a clock shows `shownMs`. Daylight saving time can make them two or none. */
 function momentsOf(shownMs: number, offsetMs: number | null): number[] {
   if (offsetMs !== null) return [shownMs - offsetMs];
   const moments = [-DAY_MS, DAY_MS].map((away) => shownMs - localOffsetAt(shownMs + away));
@@ -107,7 +107,7 @@ function periodsOf(text: string, basis: TimeBasis, nearMs: number): Period[] {
   });
 }
 
-/** A time of day is the latest that has begun, or with `afterMs` the first that ends after it. */
+/** A time of day means its latest occurrence, or with `afterMs` the first that ends after that. */
 function periodOf(field: keyof GivenTimes, given: GivenTimes, basis: TimeBasis, afterMs?: number) {
   const value = given[field];
   const { nowMs } = basis;
