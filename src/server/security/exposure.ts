@@ -23,7 +23,7 @@ export const JOINED_OPEN =
   `without authentication, whose clients it would refuse. To keep them, ${STAY_OPEN}. To refuse ` +
   'them instead, start with --auth-required';
 
-/** What the directory has served without, and this node would require unasked; '' for nothing. */
+/** Names TLS or authentication if it is implied now but the directory served without; else ''. */
 function newlyRequired({ implied, dataDirectory }: ServeOptions, record: SecurityRecord): string {
   const lacking = [
     ...(implied?.isTlsForced && !record.isTlsRequired ? ['TLS'] : []),
@@ -32,9 +32,9 @@ function newlyRequired({ implied, dataDirectory }: ServeOptions, record: Securit
   if (lacking.length === 0 || record.wasAuthRequired) return '';
   const { state, bootstrapRecord } = readableIdentity(dataDirectory) ?? {};
   if (!state || !bootstrapRecord) return '';
-  // Nobody is served before an election, which raises the term.
+  // A restored directory that is still in its first term has never served anybody.
   if (state.term === record.restoredTerm) return '';
-  // Such a cluster admits nobody before its first token, and the record is written then.
+  // A cluster from `init --auth` admits nobody until its first token, which writes the record.
   if (bootstrapRecord.startsClosed && record.index < 0) return '';
   return lacking.join(' and ');
 }

@@ -10,7 +10,7 @@ export interface SecurityRecord {
   readonly isTlsRequired: boolean;
   readonly isAuthEnabled: boolean;
   readonly isEncryptionRequired: boolean;
-  /** The applied index at which they were seen. A state up to this index may be older. */
+  /** The applied index of these settings. A replay up to this index may show older ones. */
   readonly index: number;
   /** True if the node was last started so that it admits nobody without authentication. */
   readonly wasAuthRequired?: boolean;

@@ -101,7 +101,7 @@ export class TransportSecurity implements PortPolicy {
     return this.record.isEncryptionRequired ? Storage.Required : Storage.Encrypted;
   }
 
-  /** As the data directory remembers it. */
+  /** Whether authentication was on, according to the record in the data directory. */
   get wasAuthEnabled(): boolean {
     return this.record.isAuthEnabled;
   }
@@ -172,7 +172,7 @@ export class TransportSecurity implements PortPolicy {
   onRefused(port: PortName, refusal: DropReason, address: string, detail?: string): void {
     const key = `${port} ${refusal}` as const;
     this.refused.set(key, (this.refused.get(key) ?? 0) + 1);
-    // A client that has found the leader abandons its other connections.
+    // This is not logged, because a client that has found the leader drops its other handshakes.
     if (refusal === 'tls_abandoned') return;
     const log = this.logs.get(refusal) ?? new RateLimitedLog((text) => this.logger.warn({}, text));
     this.logs.set(refusal, log);

@@ -9,7 +9,7 @@ export interface KeySource {
   readonly keys: readonly PublicKey[];
   readonly fault: string;
   readonly isWithdrawn?: boolean;
-  /** These two are absent for keys that are in the record. */
+  /** This and `refresh` are absent for keys that are stored in the issuer's record. */
   readonly confirmedAtMs?: number;
   refresh?(): Promise<void>;
 }

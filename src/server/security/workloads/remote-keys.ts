@@ -100,7 +100,7 @@ export class RemoteKeys {
       this.isWithdrawn = this.keys.length === 0;
       if (keySetText(this.keys) !== before) this.onChange();
       await this.store(keySetText(this.keys));
-      // Without keys there may be no file, and a wrong time only makes them look older.
+      // utimes may fail: there may be no file, and an old time only makes the keys look older.
       const time = new Date(this.confirmedAtMs);
       await fs.promises.utimes(this.file, time, time).catch(() => undefined);
       this.fault = '';

@@ -29,7 +29,7 @@ type Issuers = ReadonlyMap<string, IssuerRecord>;
 
 export interface WorkloadOptions {
   readonly dataDirectory: string;
-  /** As this node has applied them. */
+  /** The issuers in this node's applied state. */
   issuers(): Issuers;
   unixMs(): number;
   onKeysChanged(): void;
@@ -43,9 +43,9 @@ function fittingKeys(sources: readonly KeySource[], { keyId }: Unverified): Publ
 export class WorkloadTokens implements TokenVerifier {
   readonly refused = new Map(Object.keys(TOKEN_FAULTS).map((fault) => [fault, 0]));
   private readonly keys: IssuerKeys;
-  /** By hash, oldest first. */
+  /** The verified tokens by their hashes, oldest first. */
   private remembered = new Map<string, SignedToken>();
-  /** The records that they were checked against. */
+  /** The issuer records against which the remembered tokens were verified. */
   private records: readonly IssuerRecord[] = [];
   private readonly waiting = { keys: 0, signatures: 0 };
 
