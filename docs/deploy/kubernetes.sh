@@ -12,7 +12,7 @@ in_namespace() {
   kubectl -n "${KUBE_NAMESPACE:-holdfast}" "$@"
 }
 
-# Runs holdfast status. Tokens that are ahead of the clock (exit code 79) stop no maintenance.
+# Runs holdfast status, but takes exit code 79 (tokens ahead of the clock) for success.
 cluster_status() {
   holdfast status "$@" || { local code=$?; [ "$code" = 79 ] || return "$code"; }
 }
@@ -23,7 +23,7 @@ has_command() {
   return 64
 }
 
-# Puts a question to `holdfast decide`, about the cluster's present status.
+# Runs `holdfast decide` with these arguments on the cluster's present status.
 decide() {
   local status
   status=$(cluster_status --json) ||
@@ -69,7 +69,7 @@ holdfast() {
     flag=${1%%=*} value=${1#*=}
     [ "$flag" != "$1" ] || value=${2:-}
     if [[ $1 =~ ^--(reason|actor|owner|metadata)$ ]] && [ $# -gt 1 ]; then
-      # Free text may look like a flag.
+      # The value of such a flag is free text, which may itself look like a flag.
       words+=("$1" "$2")
       shift
     elif [ "$flag" = --auth-token-file ] && [[ -e $value || $value = [!/]* ]]; then
@@ -315,8 +315,8 @@ is_needed() {
   [ "$status" != 69 ] && ! may_stop "$1" 2> /dev/null
 }
 
-# Unlike a deletion, this is refused if a drain has just taken another pod. Whoever may not evict
-# pods deletes it instead.
+# Evicts a pod. Unlike a deletion, that is refused if a drain has just taken another pod. A user
+# without the permission to evict pods deletes the pod instead.
 evict_pod() {
   local answer path="/api/v1/namespaces/${KUBE_NAMESPACE:-holdfast}/pods/$1/eviction"
   answer=$(kubectl create --raw "$path" -f - 2>&1 \
@@ -353,7 +353,7 @@ replace_outdated_pods() {
 
     if [ "$count" != "$replicas" ] || [ -n "$unready" ]; then
       reason="waiting for${unready:- a new pod}"
-      # A client's DNS cache may have the pod's old address for 30 s, so the next pod stays.
+      # A client may cache this pod's old address for 30 s, so wait before stopping the next pod.
       stop_after=$((SECONDS + 25))
     elif [ ${#outdated[@]} = 0 ]; then
       return 0

@@ -49,7 +49,7 @@ find_nodes() {
   units=
   for name in $names; do
     unit=holdfast-$name
-    # A shard with machines of its own may run under the usual name.
+    # A shard with machines of its own may run as the unit holdfast, without its name.
     if [ "$name" = main ] || ! ssh "$1" "test -e /etc/systemd/system/$unit.service"; then unit=holdfast; fi
     if [[ " $units " = *" $unit "* ]]; then
       echo "$1 has no unit holdfast-$name. Name each unit in turn with UNIT and HTTP_PORT." >&2

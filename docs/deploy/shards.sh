@@ -120,12 +120,12 @@ copy_configuration() (
   done
 )
 
-# Runs holdfast status. Tokens that are ahead of the clock (exit code 79) stop no maintenance.
+# Runs holdfast status, but takes exit code 79 (tokens ahead of the clock) for success.
 cluster_status() {
   holdfast status "$@" || { local code=$?; [ "$code" = 79 ] || return "$code"; }
 }
 
-# Puts a question to `holdfast decide`, about the present status. It fails unless every shard serves.
+# Runs `holdfast decide` with these arguments on the present status. Fails unless all shards serve.
 decide() {
   local status
   status=$(cluster_status --json) || { echo 'Not every shard serves; see holdfast status.' >&2; return 69; }
