@@ -1,5 +1,4 @@
 /** The interface that every load implements, and the table of lock names that loads use. */
-import { Prng } from '../../src/collections/prng.js';
 import { REQUEST_DEADLINE_DEFAULT_MS } from '../../src/limits.js';
 import { hashSlotOf } from '../../src/schema/shards/hash-slot.js';
 import type { CpuTime } from '../meters/gauges.js';
@@ -53,39 +52,5 @@ export class RoundRobin {
     const name = this.names[this.next] as Uint8Array;
     this.next = this.next + 1 === this.names.length ? 0 : this.next + 1;
     return name;
-  }
-}
-
-/**
- * Draws ranks 0 … count - 1 with probability proportional to 1 / (rank + 1)^exponent. Each draw is
- * one search in a cumulative table, and is exact and allocation-free.
- */
-export class Zipf {
-  private readonly shares: Float64Array;
-  private readonly prng: Prng;
-
-  constructor(count: number, exponent: number, seed: number) {
-    this.prng = new Prng(seed);
-    this.shares = new Float64Array(count);
-    let sum = 0;
-    for (let rank = 0; rank < count; rank += 1) {
-      sum += (rank + 1) ** -exponent;
-      this.shares[rank] = sum;
-    }
-    for (let rank = 0; rank < count; rank += 1) {
-      this.shares[rank] = (this.shares[rank] as number) / sum;
-    }
-  }
-
-  draw(): number {
-    const wanted = this.prng.nextU32() / 2 ** 32;
-    let low = 0;
-    let high = this.shares.length - 1;
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      if ((this.shares[middle] as number) > wanted) high = middle;
-      else low = middle + 1;
-    }
-    return low;
   }
 }

@@ -3,8 +3,8 @@ import path from 'node:path';
 import t, { type Test } from 'tap';
 import { ClosedLoop } from '../../../loadtest/loads/closed-loop.js';
 import { type Load, NAMES_DEFAULT } from '../../../loadtest/loads/load.js';
-import { ZipfLoad } from '../../../loadtest/loads/zipf.js';
-import { connect } from '../../../src/client/index.js';
+import { connect, isHoldfastError } from '../../../src/client/index.js';
+import { Prng } from '../../../src/collections/prng.js';
 import { parseEndpoint } from '../../../src/ops/terminal/flag-values.js';
 import { Cluster } from '../../cluster/harness/cluster.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
@@ -15,7 +15,8 @@ const OLD_NODES = [1, 2];
 const LEADERS = { old: 1, new: 3 };
 /** Enough to use every name again, and to wrap the rings of events and of ended leases. */
 const HEADLINE_OPERATIONS = 300_000;
-const CONTENDED_OPERATIONS = 60_000;
+const CONTENDED_HOLDS = 30_000;
+const CONTENDERS = 2_048;
 const SHAPE = { connections: 8, inflight: 4_096, names: NAMES_DEFAULT, sessionTtlMs: 600_000 };
 const PATIENCE_MS = 120_000;
 
@@ -51,6 +52,33 @@ async function run(t: Test, cluster: Cluster, load: Load, operations: number): P
   await compareDigests(t, cluster, 'with the sessions closed');
 }
 
+/** Low numbers are drawn far more often, so their acquires queue, and some of them time out. */
+async function contend(t: Test, cluster: Cluster, leader: number): Promise<void> {
+  const client = await connect({ endpoints: cluster.endpoints });
+  const prng = new Prng(1);
+  let [holds, waitsMax] = [0, 0];
+  const caller = async (): Promise<void> => {
+    while (holds < CONTENDED_HOLDS) {
+      const name = `contended/${Math.floor(NAMES_DEFAULT ** prng.nextDouble())}`;
+      await client
+        .withLock(name, { waitMs: 1_000 }, () => (holds += 1))
+        .catch((error) => {
+          if (!isHoldfastError(error) || error.code !== 'WAIT_TIMEOUT') throw error;
+        });
+    }
+  };
+  const observer = async (): Promise<void> => {
+    while (holds < CONTENDED_HOLDS && waitsMax < 100) {
+      waitsMax = Math.max(waitsMax, (await cluster.status(leader)).counters['waits'] ?? 0);
+    }
+  };
+  await Promise.all([observer(), ...Array.from({ length: CONTENDERS }, caller)]);
+  t.ok(waitsMax >= 100, `${waitsMax} acquires waited at once`);
+  await compareDigests(t, cluster, 'with the session open');
+  await client.close();
+  await compareDigests(t, cluster, 'with the session closed');
+}
+
 async function runMixed(t: Test): Promise<void> {
   const oldProgram = path.join(buildOldCommit('whole', LAST_RELEASE_COMMIT), 'src/cli/main.js');
   const newProgram = compiledFile('src/cli/main.ts');
@@ -70,11 +98,7 @@ async function runMixed(t: Test): Promise<void> {
     await t.test(`the ${build} build leads the headline load`, (t) =>
       run(t, cluster, new ClosedLoop({ ...SHAPE, leader }), HEADLINE_OPERATIONS),
     );
-    await t.test(`the ${build} build leads a contended load`, async (t) => {
-      const load = new ZipfLoad({ ...SHAPE, leader, inflight: 2_048, parked: 8_192 });
-      await run(t, cluster, load, CONTENDED_OPERATIONS);
-      t.ok(load.parkedMost >= 100, `up to ${load.parkedMost} acquires waited`);
-    });
+    await t.test(`the ${build} build leads a contended load`, (t) => contend(t, cluster, nodeId));
   }
 }
 
