@@ -23,6 +23,7 @@ import { withManualPaths } from '../ops/terminal/manual.js';
 import { OptionError } from '../ops/terminal/option-error.js';
 import { ProcessOutput, type TextSink } from '../ops/terminal/output.js';
 import type { Terminal } from '../ops/terminal/progress-line.js';
+import { capitalized } from '../views/format.js';
 import { decodeText } from '../wire/msgpack/utf8.js';
 import { adviceFor, arrangeArguments } from './command-line.js';
 import { COMPLETE_WORD, completionLines } from './completion/candidates.js';
@@ -294,10 +295,6 @@ async function runWithCluster(spec: CommandSpec, given: CommandInput): Promise<n
   const name = spec.options.includes(SHARD_OPTION) ? input.text(SHARD_OPTION.name) : undefined;
   if (name === undefined && spec.scope !== 'one' && spec.scope !== 'copy') return spec.run(input);
   return (await import('./shards/scope.js')).runInScope(spec, input);
-}
-
-function capitalized(text: string): string {
-  return text.charAt(0).toUpperCase() + text.slice(1);
 }
 
 function isCoded(error: unknown): error is CodedError {

@@ -18,7 +18,7 @@ import {
   type OptionSpec,
 } from '../../ops/terminal/command.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
-import { anyText, FILE, optional, toggle } from '../../ops/terminal/flag-rows.js';
+import { anyText, FILE, optional, requiredOption, toggle } from '../../ops/terminal/flag-rows.js';
 import { parseWhole } from '../../ops/terminal/flag-values.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { stopSignal } from '../../ops/terminal/shutdown.js';
@@ -124,12 +124,6 @@ async function show(input: CommandInput): Promise<number> {
     pages.close();
   }
   return ExitCode.Ok;
-}
-
-function requiredOption(input: CommandInput, name: string): string {
-  const text = input.text(name);
-  if (text === undefined || text === '') throw new OptionError(`--${name}`, 'is required');
-  return text;
 }
 
 function readStart(input: CommandInput, file: string): Pick<ExportPlan, 'positions' | 'from'> {

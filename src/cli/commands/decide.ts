@@ -137,7 +137,7 @@ export const decideCommands: readonly CommandSpec[] = [
     details: 'It reads the body of that node’s `/readyz`.',
   }),
   question('join < node.log', join, {
-    summary: 'print the arguments of `holdfast member` that admit a waiting node',
+    summary: 'print the arguments of the `member` command that admit a waiting node',
     details: 'It reads that node’s log, and exits with 1 if the node has not asked to join.',
   }),
 ];

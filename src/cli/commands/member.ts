@@ -25,9 +25,8 @@ import {
 } from '../../ops/terminal/command.js';
 import { parseDuration } from '../../ops/terminal/duration.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
-import { anyText, optional } from '../../ops/terminal/flag-rows.js';
+import { anyText, optional, requiredOption } from '../../ops/terminal/flag-rows.js';
 import { parseEndpoint, parseZone } from '../../ops/terminal/flag-values.js';
-import { OptionError } from '../../ops/terminal/option-error.js';
 import { Commands } from '../../schema/commands.js';
 import { MembersAction } from '../../schema/events.js';
 import { operationOf } from '../../wire/client/encode.js';
@@ -61,12 +60,6 @@ const CATCH_UP: OptionSpec = optional(
   anyText('DURATION'),
   'wait up to this long for the new node to catch up',
 );
-
-function requiredOption(input: CommandInput, name: string): string {
-  const text = input.text(name);
-  if (text === undefined || text === '') throw new OptionError(`--${name}`, 'is required');
-  return text;
-}
 
 function readNewNode(input: CommandInput, nodeId: number): NewNode {
   return {

@@ -33,6 +33,12 @@ export type FlagValues<Rows> = {
   readonly [Key in keyof Rows]: Rows[Key] extends FlagRow<infer Value> ? Value : never;
 };
 
+export function requiredOption(input: FlagInput, name: string): string {
+  const text = input.text(name);
+  if (text === undefined || text === '') throw new OptionError(`--${name}`, 'is required');
+  return text;
+}
+
 export function anyText(placeholder: string): ValueType<string> {
   return { placeholder, parse: (_option, text) => text };
 }

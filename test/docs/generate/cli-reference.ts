@@ -1,6 +1,9 @@
 /** Renders the CLI reference from the command table and the exit codes. */
 
+import { CHANGE_OPTIONS } from '../../../src/cli/access/access-command.js';
+import { ATTRIBUTION_OPTIONS } from '../../../src/cli/attribution.js';
 import { COMMANDS } from '../../../src/cli/commands/table.js';
+import { ENCRYPTION_FLAGS } from '../../../src/cli/encryption-flags.js';
 import { usageOf } from '../../../src/cli/program.js';
 import {
   CLUSTER_OPTIONS,
@@ -27,6 +30,9 @@ function optionRow(option: OptionSpec): string[] {
 const SHARED_FLAGS: Readonly<Record<string, readonly OptionSpec[]>> = {
   Connection: CLUSTER_OPTIONS.filter((option) => !CREDENTIAL_OPTIONS.includes(option)),
   Credential: CREDENTIAL_OPTIONS,
+  Attribution: ATTRIBUTION_OPTIONS,
+  Change: CHANGE_OPTIONS.filter((option) => !CLUSTER_OPTIONS.includes(option)),
+  Encryption: ENCRYPTION_FLAGS,
 };
 
 function flagTable(options: readonly OptionSpec[]): string {
@@ -43,7 +49,9 @@ function flagsOf({ options }: CommandSpec): string[] {
     .map((name) => `[${name}](#${name}-flags)`);
   return [
     ...(own.length === 0 ? [] : [flagTable(own)]),
-    ...(links.length === 0 ? [] : [`Takes the ${links.join(' and ')} flags.`]),
+    ...(links.length === 0
+      ? []
+      : [`Takes the ${new Intl.ListFormat('en-GB').format(links)} flags.`]),
   ];
 }
 
