@@ -3,7 +3,9 @@
 #
 #   bash disk-id.sh HOST
 set -euo pipefail
-holdfast decide join --help > /dev/null
+# Without a request in its input the command exits with 1. An earlier version exits with 64.
+holdfast decide join < /dev/null 2> /dev/null || [ $? = 1 ] ||
+  { echo 'This needs the holdfast command of this version. Install it first.' >&2; exit 64; }
 # Only the present run of the unit counts, because an earlier one may have had another disk.
 run="\$(systemctl show -p InvocationID --value ${UNIT:-holdfast})"
 until request=$(holdfast decide join <<< "${log:-}" 2> /dev/null); do

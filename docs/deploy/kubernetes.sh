@@ -17,8 +17,9 @@ cluster_status() {
   holdfast status "$@" || { local code=$?; [ "$code" = 79 ] || return "$code"; }
 }
 
+# Without a request in its input the command exits with 1. An earlier version exits with 64.
 has_command() {
-  command holdfast decide stop --help &> /dev/null && return
+  command holdfast decide join < /dev/null &> /dev/null || [ $? != 1 ] || return 0
   echo 'This needs the holdfast command of this version on your own machine. Install it first.' >&2
   return 64
 }

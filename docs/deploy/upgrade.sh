@@ -51,8 +51,10 @@ require_level() {
 }
 
 prepare() {
-  local host level
+  local host level name
   require_level
+  # The new version must be able to read the files that the nodes and `rescue` use.
+  for name in $(all_shards); do use_shard "$name"; done
   find_machines
   # shellcheck disable=SC2016 # The machine's shell expands this.
   require 'test -f holdfast.tgz || test -f "holdfast-$(holdfast --version).tgz"' \

@@ -19,6 +19,7 @@ import {
   type PemFile,
   pemOf,
   unreadable,
+  wholePemOf,
 } from './pem.js';
 import { expiryMsOf, trustedCas } from './pem-text.js';
 import { readRevocations, revocationPem } from './revocation.js';
@@ -92,7 +93,7 @@ export async function readTlsFiles(paths: TlsParts<string>): Promise<TlsParts<Pe
     cert: await read('cert', paths.cert),
     key: await read('key', paths.key),
     ca: await read('ca', paths.ca),
-    clientCas: await readAll('client-ca', pemOf, paths.clientCas),
+    clientCas: await readAll('client-ca', wholePemOf, paths.clientCas),
     crls: await readAll('crl', revocationPem, paths.crls),
   };
 }

@@ -36,6 +36,13 @@ export function pemOf(bytes: Buffer): string {
   return normalizePem(decodeText(bytes));
 }
 
+/** As pemOf, for a file in which no block may be lost, such as one that has become zero bytes. */
+export function wholePemOf(bytes: Buffer): string {
+  const text = decodeText(bytes);
+  if (/[^\P{Cc}\t\n\r]/u.test(text)) throw new NotUtf8('has a control character; is it damaged?');
+  return normalizePem(text);
+}
+
 /** Every certificate in the file, at least one. Throws BadCertificate. */
 export function certificatesIn({ label, text }: PemFile): [X509Certificate, ...X509Certificate[]] {
   const blocks = pemBlocksIn(text).filter((block) => CERTIFICATE.test(block));

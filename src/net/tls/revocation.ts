@@ -6,7 +6,7 @@ import { constants, createHash, verify, type X509Certificate } from 'node:crypto
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { type Element, elementAt, elementsIn, Tag } from './der.js';
 import { canonicalName, shortName } from './distinguished-name.js';
-import { BadCertificate, type PemFile, pemOf } from './pem.js';
+import { BadCertificate, type PemFile, wholePemOf } from './pem.js';
 import { pemBlocksIn } from './pem-text.js';
 
 const [BEGIN, END] = ['-----BEGIN X509 CRL-----', '-----END X509 CRL-----'];
@@ -43,7 +43,7 @@ export function revocationIdOf(certificate: X509Certificate): string {
 export function revocationPem(bytes: Buffer): string {
   // Only the shortest lists have a length of one byte. Their first element then follows it.
   const isDer = bytes[0] === Tag.Sequence && ((bytes[1] ?? 0) > 0x80 || bytes[2] === Tag.Sequence);
-  return isDer ? `${BEGIN}\n${bytes.toString('base64')}\n${END}\n` : pemOf(bytes);
+  return isDer ? `${BEGIN}\n${bytes.toString('base64')}\n${END}\n` : wholePemOf(bytes);
 }
 
 function isSignedBy(

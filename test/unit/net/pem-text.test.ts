@@ -49,6 +49,14 @@ t.test('a file that is not all UTF-8 is refused, so no certificate is skipped', 
   await t.rejects(read(Buffer.from('# B\xfcro\n', 'latin1'), first), /not UTF-8 in line 1/);
 });
 
+t.test('a list or a client CA that has become zero bytes is not skipped', async (t) => {
+  const paths = writePem(t.testdir(), good);
+  const damaged = [`${paths.ca}.damaged`];
+  writeFileSync(damaged[0]!, other.pair.cert + '\0'.repeat(600));
+  await t.rejects(readTlsFiles({ ...paths, crls: damaged }), /--tls-crl .* control character/);
+  await t.rejects(readTlsFiles({ ...paths, clientCas: damaged }), /control character/);
+});
+
 t.test('a CA that is commented out stays untrusted', async (t) => {
   for (const hidden of [`#${other.pair.cert}`, other.pair.cert.replace(/^(?=.)/gm, '# ')]) {
     t.equal(normalizePem(hidden + ca.pair.cert), ca.pair.cert);

@@ -3,7 +3,7 @@ import t, { type Test } from 'tap';
 import { WAITING_FOR_BOOTSTRAP } from '../../../src/server/bootstrap/waiting.js';
 import { codeBlocks, readPage } from '../../docs/markdown.js';
 import { projectFile } from '../../repo/paths.js';
-import { REAL_DECISIONS, runScript, statusJson } from './script-shell.js';
+import { EARLIER_COMMAND, REAL_DECISIONS, runScript, statusJson } from './script-shell.js';
 
 /** Runs `exec` here, prints the file `pods` for `get pods`, and fails for the pod DEAD. */
 const KUBECTL = `[ "$1" != -n ] || shift 2
@@ -69,7 +69,7 @@ t.test('without the command on this machine, nothing is held, stopped or deleted
     'admit_pod a b',
   ];
   for (const call of calls) {
-    const { status, stdout, stderr } = run(t, `echo 'exit 64' > bin/holdfast; ${call}`);
+    const { status, stdout, stderr } = run(t, `echo '${EARLIER_COMMAND}' > bin/holdfast; ${call}`);
     t.strictSame([status, stdout], [64, ''], call);
     t.match(stderr, 'needs the holdfast command');
   }

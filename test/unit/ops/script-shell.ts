@@ -9,6 +9,9 @@ export const HOLDFAST = `exec '${process.execPath}' '${compiledFile('src/cli/mai
 /** The start of a mock of the command, which leaves the decisions to the real one. */
 export const REAL_DECISIONS = `[ "$1" != decide ] || ${HOLDFAST}`;
 
+/** A mock of the command of 0.6.0, which shows its help whatever the other words are. */
+export const EARLIER_COMMAND = 'case $* in *--help) exit 0 ;; esac; exit 64';
+
 /** `status --json` of a healthy cluster of three, with these fields changed. */
 export function statusJson(changes: object = {}): object {
   const quorums = [

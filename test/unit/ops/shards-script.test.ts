@@ -7,7 +7,13 @@ import { openLog } from '../../../src/storage/log/log.js';
 import { blocksOf } from '../../integration/deploy/site.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 import { projectFile } from '../../repo/paths.js';
-import { HOLDFAST, REAL_DECISIONS, runScript, statusJson } from './script-shell.js';
+import {
+  EARLIER_COMMAND,
+  HOLDFAST,
+  REAL_DECISIONS,
+  runScript,
+  statusJson,
+} from './script-shell.js';
 
 /** A script gets this path wrong if it splits it, or fails to quote it. */
 const PLACE = "ssd 2/it's $HOME & *";
@@ -104,6 +110,15 @@ t.test('an upgrade is not prepared while a shard is below the floor', async (t) 
   matchExactly(t, end, { status: 1, stdout: '', stderr });
 });
 
+t.test('an upgrade is not prepared with a file that the new version refuses', async (t) => {
+  const directory = deployment(t);
+  fs.appendFileSync(path.join(directory, 'holdfast.yaml'), '# B\xfcro\n', 'latin1');
+  const status = statusJson({ nodes: [{ reachable: true, feature_level: FEATURE_LEVEL_FLOOR }] });
+  const holdfast = `[ "$1" != status ] || exec echo '${JSON.stringify(status)}'\n${HOLDFAST}`;
+  const end = runScript(directory, 'bash upgrade.sh prepare', { holdfast, ssh: 'echo ssh' });
+  matchExactly(t, end, { status: 64, stdout: '', stderr: /not UTF-8 in line 5.*No node was/s });
+});
+
 t.test('a restore puts each directory where its node looks for it', async (t) => {
   const directory = deployment(t);
   const at = (...names: string[]): string => path.join(directory, ...names);
@@ -168,4 +183,6 @@ t.test('disk-id.sh reads the request of a joining node, and gives up without one
   const run = (log: string) => runScript(t.testdir({ log }), script, { ssh: 'cat log' });
   t.equal(run(`{"msg":"waiting to be added: ${request}"}`).stdout, `${id}\n`);
   matchExactly(t, run(`disk ${id}`), { status: 1, stdout: '', stderr: /not waiting to be added/ });
+  const earlier = runScript(t.testdir({}), script, { holdfast: EARLIER_COMMAND, ssh: ':' });
+  matchExactly(t, earlier, { status: 64, stderr: /needs the holdfast command/ });
 });
