@@ -86,6 +86,7 @@ func TestACAAfterAByteOrderMarkIsTrusted(t *testing.T) {
 	defer node.Close()
 	config := Config{Endpoints: []string{node.URL}, CAFile: t.TempDir() + "/ca", Timeout: time.Hour}
 	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: node.Certificate().Raw})
+	ca = append(ca, 0) // As a C program may write it.
 	wantError(t, os.WriteFile(config.CAFile, append([]byte("others\n\ufeff"), ca...), 0o600), nil)
 	client, err := Connect(background, config)
 	wantError(t, err, nil)
@@ -98,7 +99,9 @@ func TestAFileInUTF16IsRefusedByName(t *testing.T) {
 	if token, err := (&Config{TokenFile: good}).loadToken(); token != "ab" {
 		t.Error(token, err)
 	}
-	for _, text := range []string{"a\x00", "\x00a", "\xff\xfea\x00", "\xfe\xff\x00a"} {
+	for _, text := range []string{
+		"a\x00b\x00", "\x00a\x00b", "\xff\xfea\x00b\x00", "\xfe\xff\x00a\x00b",
+	} {
 		wantError(t, os.WriteFile(wide, []byte(text), 0o600), nil)
 		for _, config := range []Config{
 			{TokenFile: wide}, {CAFile: wide},
@@ -107,7 +110,7 @@ func TestAFileInUTF16IsRefusedByName(t *testing.T) {
 			config.Endpoints = []string{"127.0.0.1:1"}
 			_, err := Connect(background, config)
 			wantError(t, err, ErrBadRequest)
-			if !strings.Contains(err.Error(), wide+" is not UTF-8 text") {
+			if !strings.Contains(err.Error(), wide+" is UTF-16") {
 				t.Error(err)
 			}
 		}

@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -20,6 +21,9 @@ import (
 
 // By default, a node's HTTP port is this far above its client port.
 const httpPortOffset = 100
+
+// UTF-16 has a zero byte on each side of an ASCII character, with or without a mark.
+var utf16Text = regexp.MustCompile(`\x00[\t-~]\x00`)
 
 // Config says how to reach a cluster. Empty fields come from the HOLDFAST_ variables, and files are
 // read again when they change.
@@ -266,8 +270,8 @@ func readText(file string) ([]byte, error) {
 	content, err := io.ReadAll(io.LimitReader(source, bytesMax+1))
 	if len(content) > bytesMax {
 		return nil, fmt.Errorf("%s is larger than %d MiB", file, bytesMax>>20)
-	} else if bytes.IndexByte(content, 0) >= 0 { // UTF-16 has zero bytes, with or without a mark.
-		return nil, fmt.Errorf("%s is not UTF-8 text; save it as UTF-8", file)
+	} else if utf16Text.Match(content) {
+		return nil, fmt.Errorf("%s is UTF-16; save it as UTF-8", file)
 	}
 	return bytes.ReplaceAll(content, []byte("\ufeff"), nil), err
 }

@@ -149,8 +149,8 @@ def _read_text(file: str) -> str:
         data = source.read(_FILE_BYTES_MAX + 1)
     if len(data) > _FILE_BYTES_MAX:
         raise BadRequest(f"{file} is larger than {_FILE_BYTES_MAX >> 20} MiB")
-    if 0 in data:  # UTF-16 has zero bytes, with or without a mark.
-        raise BadRequest(f"{file} is not UTF-8 text; save it as UTF-8")
+    if re.search(rb"\0[\t-~]\0", data):  # ASCII in UTF-16, with or without a mark.
+        raise BadRequest(f"{file} is UTF-16; save it as UTF-8")
     return data.decode("utf-8-sig", "replace")
 
 

@@ -60,8 +60,14 @@ class Credentials(NodeTest):
                 {"cert_file": wide, "key_file": good},
                 {"cert_file": good, "key_file": wide},
             ):
-                with self.assertRaisesRegex(holdfast.BadRequest, "wide is not UTF-8 text"):
+                with self.assertRaisesRegex(holdfast.BadRequest, "wide is UTF-16"):
                     Config("127.0.0.1:1", options)
+
+    def test_a_zero_byte_after_a_ca_is_left_for_openssl(self):
+        self.file.write_bytes(b"the bundle\n\0")
+        with mock.patch("ssl.create_default_context") as create:
+            Config("127.0.0.1:1", {"ca_file": self.file})
+        create.assert_called_once_with(cafile=str(self.file))
 
     def test_a_ca_in_a_pipe_is_left_for_openssl(self):
         source, sink = os.pipe()

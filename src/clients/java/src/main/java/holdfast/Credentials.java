@@ -9,6 +9,7 @@ import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.util.Arrays;
 import java.util.concurrent.Callable;
+import java.util.regex.Pattern;
 import javax.net.ssl.SSLContext;
 
 /**
@@ -99,9 +100,9 @@ final class Credentials {
       if (content.length > FILE_BYTES_MAX) {
         throw new IOException(file + " is larger than " + (FILE_BYTES_MAX >> 20) + " MiB");
       }
-      // UTF-16 has zero bytes, with or without a mark.
-      if (new String(content, UTF_8).contains("\0")) {
-        throw new IOException(file + " is not UTF-8 text; save it as UTF-8");
+      // ASCII in UTF-16, with or without a mark.
+      if (Pattern.compile("\0[\t-~]\0").matcher(new String(content, UTF_8)).find()) {
+        throw new IOException(file + " is UTF-16; save it as UTF-8");
       }
       return content;
     }

@@ -32,7 +32,7 @@ class CredentialFileTest {
         Files.writeString(file, text, charset);
         for (var builder : List.of(builder().tokenFile(file), builder().caFile(file))) {
           String message = assertThrows(HoldfastException.class, builder::connect).getMessage();
-          assertTrue(message.contains(file + " is not UTF-8 text"), message);
+          assertTrue(message.contains(file + " is UTF-16"), message);
         }
       }
     }
