@@ -2,7 +2,9 @@
 
 /** ASCII in UTF-16 is valid UTF-8. One raw key of 32 bytes in 10^12 has such a run. */
 export const UTF16_RUN = /(?:[\t-~]\0){5}/;
-export const IN_UTF16 = 'is UTF-16; save it as UTF-8, or convert it: iconv -f UTF-16 -t UTF-8';
+export const IN_UTF16 =
+  'is UTF-16; save it as UTF-8, or convert it: iconv -f UTF-16 -t UTF-8 ' +
+  '(-f UTF-16BE if its first byte is zero)';
 
 /** Its message continues a sentence that begins with the file's name. */
 export class NotUtf8 extends Error {}

@@ -35,6 +35,12 @@ function lackOfUws({ tlsFiles, connectionsPerAddress }: ServeOptions, filesLimit
   return connectionsPerAddress === undefined ? '' : 'uWebSockets.js cannot count connections';
 }
 
+/** Throws EngineUnavailable if the node would do so at its start, given enough open files. */
+export function checkHttpEngine(options: ServeOptions): void {
+  if (options.http !== null && lackOfUws(options, Infinity) === '')
+    chooseEngine(options.httpEngine);
+}
+
 /** Null for a node without an HTTP port. Throws EngineUnavailable. */
 export function openHttpEngine(
   options: ServeOptions,

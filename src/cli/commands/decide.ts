@@ -2,13 +2,16 @@
  * `holdfast decide`: answers a script's question from what a cluster or a node has printed. It asks
  * no node itself, so it also serves for pods that only `kubectl` reaches.
  */
-import { text } from 'node:stream/consumers';
+import { createInterface } from 'node:readline';
+import { buffer } from 'node:stream/consumers';
+import { decodeText, NotUtf8 } from '../../collections/text-file.js';
 import { readNodeId } from '../../ops/cluster/cluster-options.js';
 import type { ArgumentSpec, CommandInput, CommandSpec } from '../../ops/terminal/command.js';
 import { CliError, ExitCode } from '../../ops/terminal/exit-codes.js';
 import { oneOf, toggle } from '../../ops/terminal/flag-rows.js';
-import { lastJoinRequest, waitsForBootstrap } from '../../server/bootstrap/waiting.js';
+import { joinRequestIn, waitsForBootstrap } from '../../server/bootstrap/waiting.js';
 import {
+  allShardsOf,
   describeFaults,
   featureLevelOf,
   isMember,
@@ -28,18 +31,19 @@ const STOPPING = { name: 'stopping', kind: 'list', value: 'NODE' } as const;
 
 async function readJson(): Promise<Record<string, unknown>> {
   try {
-    return Object(JSON.parse(await text(process.stdin)));
-  } catch {
-    throw new CliError('USAGE', 'standard input is empty, or is not JSON');
+    return Object(JSON.parse(decodeText(await buffer(process.stdin))));
+  } catch (error) {
+    const why = error instanceof NotUtf8 ? error.message : 'is empty, or is not JSON';
+    throw new CliError('USAGE', `standard input ${why}`);
   }
 }
 
-const readShards = async (): Promise<ShardJson[]> => shardsOf(await readJson());
+const readShards = async (): Promise<ShardJson[]> => allShardsOf(await readJson());
 
 async function stop(input: CommandInput): Promise<Answer> {
   const candidates = input.args.map((word) => readNodeId('NODE', word));
   const stopping = input.list(STOPPING.name).map((word) => readNodeId('--stopping', word));
-  const [status, other] = await readShards();
+  const [status, other] = shardsOf(await readJson());
   if (status === undefined || other !== undefined) {
     throw new CliError('USAGE', 'node ids belong to one shard, so give holdfast status a --shard');
   }
@@ -47,7 +51,9 @@ async function stop(input: CommandInput): Promise<Answer> {
     ? nextToStop(status, candidates, stopping)
     : candidates.find((each) => mayStop(status, [each, ...stopping]));
   if (nodeId !== undefined) return [{ node_id: nodeId }, [String(nodeId)]];
-  throw refusal(`node ${candidates.join(' or ')} may not stop now: ${describeFaults(status)}`);
+  throw refusal(
+    `node ${candidates.join(' or ')} may not stop now: ${describeFaults(status, stopping)}`,
+  );
 }
 
 async function members(): Promise<Answer> {
@@ -80,7 +86,8 @@ async function unused(): Promise<Answer> {
 }
 
 async function join(): Promise<Answer> {
-  const words = lastJoinRequest(await text(process.stdin));
+  let words: string[] | undefined;
+  for await (const line of createInterface(process.stdin)) words = joinRequestIn(line) ?? words;
   if (words === undefined) throw refusal('the node has not asked to join');
   return [{ arguments: words }, [words.join(' ')]];
 }
@@ -108,7 +115,9 @@ function question(
 export const decideCommands: readonly CommandSpec[] = [
   question('stop 3 2 < status.json', stop, {
     summary: 'print the first of these nodes without which a majority serves',
-    details: 'It reads `status --json` of one shard, and exits with 1 if there is no such node.',
+    details:
+      'It reads `status --json` of one shard, and exits with 1 if there is no such node. A node ' +
+      'that is not a member may stop.',
     arguments: [NODES],
     options: [
       { ...STOPPING, summary: 'a node that still answers, but has been told to stop' },

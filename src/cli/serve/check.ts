@@ -12,6 +12,7 @@ import type { OptionSpec, Output } from '../../ops/terminal/command.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { formatTable } from '../../ops/terminal/output.js';
 import { misplacedDataIn } from '../../server/bootstrap/misplaced-data.js';
+import { checkHttpEngine } from '../../server/http-engine.js';
 import { memoryAvailable } from '../../server/memory.js';
 import { demandNotReplaced } from '../../server/replaced.js';
 import { demandSafeStart } from '../../server/security/exposure.js';
@@ -94,12 +95,13 @@ async function checkPreviousKey(source: KeySource): Promise<void> {
   });
 }
 
-/** Why the node could not use its data directory, its certificates or its key file. */
+/** Why the node could not use its data directory, its HTTP engine, certificates or key. */
 async function fileFaults(options: ServeOptions): Promise<string[]> {
   const { tlsFiles, nodeId, keySources } = options;
   const results = await Promise.allSettled([
     checkDataDirectory(options),
     checkStorage(options),
+    Promise.resolve(options).then(checkHttpEngine),
     tlsFiles && readTlsFiles(tlsFiles).then((files) => checkNodeCertificate(files, nodeId)),
     keySources?.current.kind === 'file' && readMasterKey(keySources.current),
     ...(keySources?.previous ?? []).filter(({ kind }) => kind === 'file').map(checkPreviousKey),

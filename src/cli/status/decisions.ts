@@ -24,7 +24,7 @@ interface NodeJson {
   readonly reachable: boolean;
   readonly feature_level: number;
   readonly members: readonly (readonly [nodeId: number, address: string])[];
-  readonly counters: { readonly http_port?: number; readonly disk_low?: number };
+  readonly counters: Partial<Record<'http_port' | 'disk_low' | 'shard_attached', number>>;
 }
 
 /** The fields of one shard's status that the decisions use. */
@@ -74,6 +74,13 @@ export function shardsOf(json: Record<string, unknown>): ShardJson[] {
   return (Array.isArray(shards) && shards.length > 0 ? shards.map(Object) : [json]).map(shardOf);
 }
 
+/** As shardsOf, but it refuses the answer of `status --shard`, which does not name its shard. */
+export function allShardsOf(json: Record<string, unknown>): ShardJson[] {
+  const all = shardsOf(json);
+  if (json['shards'] || all[0]?.nodes[0]?.counters.shard_attached === undefined) return all;
+  throw new CliError('USAGE', 'this needs the status of all shards, so leave out --shard');
+}
+
 export function mayStop({ quorums, voters }: ShardJson, nodeIds: readonly number[]): boolean {
   const isMajority = (nodes: readonly number[]): boolean => nodes.length >= majoritySize(voters);
   return quorums.some((nodes) => isMajority(nodes) && !nodes.some((id) => nodeIds.includes(id)));
@@ -94,8 +101,9 @@ export function nextToStop(
 }
 
 /** What keeps a node from stopping, for the operator. */
-export function describeFaults(status: ShardJson): string {
+export function describeFaults(status: ShardJson, stopping: readonly number[]): string {
   const faults = [
+    ...stopping.map((id) => `node ${id} is stopping`),
     ...status.missing.map(({ node_id: id }) => `node ${id} is missing`),
     ...status.detached.map(({ node_id: id }) => `node ${id} does not follow the leader`),
     ...status.impaired.map(({ node_id: id, reason }) => `node ${id} ${IMPAIRMENTS[reason]}`),

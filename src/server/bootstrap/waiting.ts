@@ -6,7 +6,7 @@ import type { ServeOptions } from '../serve-options.js';
 
 const FOR_BOOTSTRAP = 'waiting for bootstrap:';
 const TO_BE_ADDED = 'waiting to be added:';
-const REQUEST = /holdfast member ((?:add|replace) \d+ --disk \w{32}(?: --\w+ [^\s"]+)+?) --reason/g;
+const REQUEST = /holdfast member ((?:add|replace) \d+ --disk \w{32}(?: --\w+ [^\s"]+)+?) --reason/;
 
 export const WAITING_FOR_BOOTSTRAP =
   `${FOR_BOOTSTRAP} for a new cluster, run \`holdfast init\` on one member, or start ` +
@@ -22,9 +22,9 @@ export function joinRequest(words: readonly string[]): string {
   return `${TO_BE_ADDED} holdfast member ${words.join(' ')} --reason …`;
 }
 
-/** The words of the last `joinRequest` in a node's output. */
-export function lastJoinRequest(output: string): string[] | undefined {
-  return [...output.matchAll(REQUEST)].at(-1)?.[1]?.split(' ');
+/** The words of the `joinRequest` in a line of a node's output. */
+export function joinRequestIn(line: string): string[] | undefined {
+  return REQUEST.exec(line)?.[1]?.split(' ');
 }
 
 /**

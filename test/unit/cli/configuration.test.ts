@@ -6,6 +6,7 @@ import t from 'tap';
 import { variableOf } from '../../../src/cli/encryption-flags.js';
 import { type Configuration, configure } from '../../../src/cli/serve/configuration.js';
 import { SERVE_FLAGS } from '../../../src/cli/serve/flags.js';
+import { loadUws } from '../../../src/gateway/http/engines/uws-library.js';
 import { issueInto } from '../../../src/ops/certificates/certificate-directory.js';
 import { formatEndpoint } from '../../../src/wire/client/transport.js';
 import { runInProcess } from '../../cluster/harness/cli-in-process.js';
@@ -242,6 +243,12 @@ t.test('the variables of Kubernetes and of client commands do not configure a no
   t.strictSame((await read({ flags, env: { HOLDFAST_LOGLEVEL: 'x' } })).warnings, [
     'HOLDFAST_LOGLEVEL is not a variable; did you mean HOLDFAST_LOG_LEVEL?',
   ]);
+});
+
+t.test('--check refuses an HTTP engine that this Node cannot load', async (t) => {
+  fs.writeFileSync(FILE, 'data: fresh\nhttp-engine: uws');
+  const { status } = await runInProcess(['serve', '--config', FILE, '--check']);
+  t.equal(status, typeof loadUws() === 'string' ? 78 : 0);
 });
 
 t.test('--check prints values and sources, no secret, and creates nothing', async (t) => {

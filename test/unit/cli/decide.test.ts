@@ -1,7 +1,7 @@
 /** `holdfast decide` says yes only on evidence. The inputs are as 0.6.0 prints them. */
 import { spawnSync } from 'node:child_process';
 import t from 'tap';
-import { joinRequest, lastJoinRequest } from '../../../src/server/bootstrap/waiting.js';
+import { joinRequest, joinRequestIn } from '../../../src/server/bootstrap/waiting.js';
 import { compiledFile } from '../../repo/paths.js';
 import { statusJson } from '../ops/script-shell.js';
 
@@ -27,11 +27,15 @@ t.test('a node may stop only if the status names a majority without it', async (
 });
 
 t.test('a node has left only if its shard answers, and no node lists it', async (t) => {
-  const view = (...ids: number[]) => ({ reachable: true, members: ids.map((id) => [id, 'a:1']) });
+  const view = (...ids: number[]) => {
+    return { reachable: true, counters: {}, members: ids.map((id) => [id, 'a:1']) };
+  };
   const status = statusJson({ nodes: [view(1, 2), view(1, 2, 3)] });
   t.equal(decide('left main 4', status), '0');
   t.equal(decide('left main 3', status), '1');
   t.equal(decide('left s1 4', status), '1');
+  const ofOne = statusJson({ nodes: [{ ...view(1), counters: { shard_attached: 1 } }] });
+  t.equal(decide('left main 4', ofOne), '64', 'the status of one shard does not say which');
   t.equal(decide('left main 4', { shards: [status, { shard: 's1', error: {} }] }), '64');
 });
 
@@ -46,6 +50,6 @@ t.test('a request to join is read back whole, and only from its own line', async
   const flags = `add 4 --disk ${'0f'.repeat(16)} --peer [fd00::4]:7601 --client a.b:7401 --zone z`;
   const line = JSON.stringify({ msg: `waiting to be added: holdfast member ${flags} --reason …` });
   t.equal(decide('join', `${line}\r\n{"msg":"later"}\n`), `0 ${flags}`);
-  t.strictSame(lastJoinRequest(joinRequest(flags.split(' '))), flags.split(' '));
-  t.equal(lastJoinRequest(line.slice(0, -20)), undefined);
+  t.strictSame(joinRequestIn(joinRequest(flags.split(' '))), flags.split(' '));
+  t.equal(joinRequestIn(line.slice(0, -20)), undefined);
 });

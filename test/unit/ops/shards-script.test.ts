@@ -96,7 +96,9 @@ t.test('tokens that are ahead of the clock stop no script, and other failures do
 
 t.test('an upgrade is not prepared while a shard is below the floor', async (t) => {
   const shard = (level: number) =>
-    statusJson({ nodes: [{ reachable: true, feature_level: level }, { reachable: false }] });
+    statusJson({
+      nodes: [{ reachable: true, counters: {}, feature_level: level }, { reachable: false }],
+    });
   const status = { shards: [shard(FEATURE_LEVEL_FLOOR), shard(FEATURE_LEVEL_FLOOR - 1)] };
   const programs = {
     holdfast: `${REAL_DECISIONS}\necho '${JSON.stringify(status)}'`,
@@ -113,7 +115,9 @@ t.test('an upgrade is not prepared while a shard is below the floor', async (t) 
 t.test('an upgrade is not prepared with a file that the new version refuses', async (t) => {
   const directory = deployment(t);
   fs.appendFileSync(path.join(directory, 'holdfast.yaml'), '# B\xfcro\n', 'latin1');
-  const status = statusJson({ nodes: [{ reachable: true, feature_level: FEATURE_LEVEL_FLOOR }] });
+  const status = statusJson({
+    nodes: [{ reachable: true, counters: {}, feature_level: FEATURE_LEVEL_FLOOR }],
+  });
   const holdfast = `[ "$1" != status ] || exec echo '${JSON.stringify(status)}'\n${HOLDFAST}`;
   const end = runScript(directory, 'bash upgrade.sh prepare', { holdfast, ssh: 'echo ssh' });
   matchExactly(t, end, { status: 64, stdout: '', stderr: /not UTF-8 in line 5.*No node was/s });
