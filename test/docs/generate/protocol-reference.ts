@@ -134,13 +134,28 @@ function answerLine(route: Route): string {
   return `Returns ${members.join(', ')}.`;
 }
 
+const PARAMETER_HEADINGS = ['parameter', 'in', 'type', 'required', 'meaning'];
+/** A row that at least this many routes have is printed once. */
+const SHARED_BY_LEAST = 10;
+
+function rowsOf({ query, body }: Route): string[][] {
+  return [...parameterRows('query', query), ...parameterRows('body', body)];
+}
+
+const ALL_ROWS = ROUTES.flatMap(rowsOf);
+
+function isShared(row: readonly string[]): boolean {
+  return ALL_ROWS.filter((each) => `${each}` === `${row}`).length >= SHARED_BY_LEAST;
+}
+
 function routeSection(route: Route): string {
   const parts = [`## ${route.method} ${route.path}`, route.meaning];
   parts.push(route.verb === null ? 'Needs no credentials.' : `Verb: \`${route.verb}\`.`);
-  const rows = [...parameterRows('query', route.query), ...parameterRows('body', route.body)];
-  if (rows.length > 0) parts.push(table(['parameter', 'in', 'type', 'required', 'meaning'], rows));
-  if (route.isNamed)
-    parts.push('Takes `Idempotency-Key` or `request_id`; without them the node generates a key.');
+  const own = rowsOf(route).filter((row) => !isShared(row));
+  if (own.length > 0) parts.push(table(PARAMETER_HEADINGS, own));
+  const shared = rowsOf(route).flatMap((row) => (isShared(row) ? row.slice(0, 1) : []));
+  if (route.isNamed) shared.push('`Idempotency-Key`');
+  if (shared.length > 0) parts.push(`Takes the [shared](#shared-parameters) ${shared.join(', ')}.`);
   if (route.session === 'path') parts.push('Needs `Holdfast-Session-Secret`.');
   const names = shardParametersOf(route).map(({ name }) => `\`?${name}=\``);
   const takes = names.length > 0 ? ` It takes ${names.join(', ')}.` : '';
@@ -236,6 +251,17 @@ export function httpPage(): string[] {
     '# HTTP API',
     'The [HTTP guide](../guide/http.md) has examples, and [HTTP rules](http.md) has the rules ' +
       'that all routes share. `/openapi.json` has the full schemas.',
+    '## Shared parameters',
+    table(PARAMETER_HEADINGS, [
+      ...new Map(ALL_ROWS.filter(isShared).map((row) => [`${row}`, row])).values(),
+      [
+        '`Idempotency-Key`',
+        'header',
+        'text',
+        'no',
+        'without it or `request_id`, the node makes one',
+      ],
+    ]),
     routeSections(),
   ];
 }
