@@ -1,5 +1,8 @@
 /** Decodes the text files that users give, all of which must be UTF-8. */
 
+/** This directory is checked without the types of Node. */
+declare const TextDecoder: new (...options: unknown[]) => { decode(bytes: Uint8Array): string };
+
 /** ASCII in UTF-16 is valid UTF-8. One raw key of 32 bytes in 10^12 has such a run. */
 export const UTF16_RUN = /(?:[\t-~]\0){5}/;
 export const IN_UTF16 =
