@@ -35,10 +35,11 @@ function lackOfUws({ tlsFiles, connectionsPerAddress }: ServeOptions, filesLimit
   return connectionsPerAddress === undefined ? '' : 'uWebSockets.js cannot count connections';
 }
 
-/** Throws EngineUnavailable if the node would do so at its start, given enough open files. */
-export function checkHttpEngine(options: ServeOptions): void {
-  if (options.http !== null && lackOfUws(options, Infinity) === '')
-    chooseEngine(options.httpEngine);
+/** Warns, or throws EngineUnavailable, as the node would at its start, given enough open files. */
+export function checkHttpEngine(options: ServeOptions, logger: Pick<Logger, 'warn'>): void {
+  if (options.http === null || lackOfUws(options, Infinity) !== '') return;
+  if (options.httpEngine === 'uws') logger.warn({}, KEY_WARNING);
+  chooseEngine(options.httpEngine);
 }
 
 /** Null for a node without an HTTP port. Throws EngineUnavailable. */

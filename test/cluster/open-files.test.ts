@@ -1,5 +1,6 @@
 /** Callers fill each port of a node that may open few files. It serves on, and recovers. */
 
+import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readdirSync } from 'node:fs';
 import http from 'node:http';
@@ -16,6 +17,7 @@ import { ErrorCode } from '../../src/schema/errors.js';
 import { OPEN_FILES_LEAST } from '../../src/server/limits.js';
 import { decodeHandshake, helloOperation } from '../../src/wire/client/handshake.js';
 import { splitAddress } from '../../src/wire/client/transport.js';
+import { compiledFile } from '../repo/paths.js';
 import { runCli } from './harness/cli.js';
 import { Cluster, type ClusterOptions } from './harness/cluster.js';
 import { withOpenFiles } from './harness/open-files.js';
@@ -262,4 +264,17 @@ t.test('a node does not start with too few files', { skip }, async (t) => {
   });
   t.equal(await waitFor('the node to end', () => cluster.lastEnd(1) || null), 'status 78');
   t.match(cluster.output(1), new RegExp(`is ${FILES - 1}, and a node needs at least ${FILES}`));
+});
+
+t.test('serve --check says what the limit would mean for a node', { skip }, async (t) => {
+  const check = [compiledFile('src/cli/main.ts'), 'serve', '--check', '--data', t.testdir()];
+  const under = (limit: number) => {
+    const [shell = '', ...words] = withOpenFiles(limit);
+    return spawnSync(shell, [...words, process.execPath, ...check], { encoding: 'utf8' });
+  };
+  const [refused, lowered] = [under(FILES - 1), under(FILES)];
+  t.equal(refused.status, 78);
+  t.match(refused.stderr, `a node needs at least ${FILES}`);
+  t.equal(lowered.status, 0);
+  t.match(lowered.stderr, 'so this node admits at most');
 });

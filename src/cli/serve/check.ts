@@ -1,19 +1,22 @@
 /**
- * `holdfast serve --check`: tries the data directory, the certificates and the key file, and prints
- * the values in effect with their sources. It runs no key command, opens no port and prints no
- * secret.
+ * `holdfast serve --check`: tries the data directory, the certificates, the key file and this
+ * process's limit on open files, and prints the values in effect with their sources. It runs no key
+ * command, opens no port and prints no secret, so it can run beside the node.
  */
 
 import { statSync } from 'node:fs';
 import { IN_UTF16 } from '../../collections/text-file.js';
 import { TICK_MS } from '../../limits.js';
 import { checkNodeCertificate, readTlsFiles } from '../../net/tls/node-certificate.js';
+import type { Logger } from '../../observe/logger.js';
 import type { OptionSpec, Output } from '../../ops/terminal/command.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { formatTable } from '../../ops/terminal/output.js';
+import { FEATURE_LEVEL_FLOOR } from '../../schema/commands.js';
 import { misplacedDataIn } from '../../server/bootstrap/misplaced-data.js';
 import { checkHttpEngine } from '../../server/http-engine.js';
 import { memoryAvailable } from '../../server/memory.js';
+import { openFileBudget } from '../../server/open-files.js';
 import { demandNotReplaced } from '../../server/replaced.js';
 import { demandSafeStart } from '../../server/security/exposure.js';
 import { readSecurityRecord } from '../../server/security/security-record.js';
@@ -95,13 +98,14 @@ async function checkPreviousKey(source: KeySource): Promise<void> {
   });
 }
 
-/** Why the node could not use its data directory, its HTTP engine, certificates or key. */
-async function fileFaults(options: ServeOptions): Promise<string[]> {
+/** Why the node could not use its data directory, HTTP engine, open files, certificates or key. */
+async function fileFaults(options: ServeOptions, logger: Pick<Logger, 'warn'>): Promise<string[]> {
   const { tlsFiles, nodeId, keySources } = options;
   const results = await Promise.allSettled([
     checkDataDirectory(options),
     checkStorage(options),
-    Promise.resolve(options).then(checkHttpEngine),
+    Promise.resolve().then(() => checkHttpEngine(options, logger)),
+    Promise.resolve().then(() => openFileBudget(logger)),
     tlsFiles && readTlsFiles(tlsFiles).then((files) => checkNodeCertificate(files, nodeId)),
     keySources?.current.kind === 'file' && readMasterKey(keySources.current),
     ...(keySources?.previous ?? []).filter(({ kind }) => kind === 'file').map(checkPreviousKey),
@@ -120,7 +124,11 @@ export async function checkConfiguration(
   const table = rows.map(({ name, text, source }) => [name, source, text]);
   output.result({ values }, formatTable([['KEY', 'SOURCE', 'VALUE'], ...table]));
   for (const warning of optionWarnings(options)) output.note(warning);
-  const faults = await fileFaults(options);
+  if (options.featureLevelMax < FEATURE_LEVEL_FLOOR) {
+    const flag = `--feature-level-max ${options.featureLevelMax}`;
+    output.note(`${flag} counts as at least ${FEATURE_LEVEL_FLOOR} (docs/operations/upgrading.md)`);
+  }
+  const faults = await fileFaults(options, { warn: (_fields, text) => output.note(text) });
   for (const fault of faults) output.failure('FILE_UNUSABLE', fault, {});
   return faults.length === 0 ? ExitCode.Ok : ExitCode.Configuration;
 }

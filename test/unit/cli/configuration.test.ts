@@ -251,6 +251,13 @@ t.test('--check refuses an HTTP engine that this Node cannot load', async (t) =>
   t.equal(status, typeof loadUws() === 'string' ? 78 : 0);
 });
 
+t.test('--check warns of flags that mean something else than in 0.6.0', async (t) => {
+  fs.writeFileSync(FILE, 'data: fresh\nfeature-level-max: 11\nhttp-engine: uws');
+  const { err } = await runInProcess(['serve', '--config', FILE, '--check']);
+  t.match(err, '--feature-level-max 11 counts as at least 12');
+  t.match(err, 'Idempotency-Key');
+});
+
 t.test('--check prints values and sources, no secret, and creates nothing', async (t) => {
   const secrets =
     'encryption-key-command: echo SECRET\notlp-endpoint: https://u:SECRET@c/?k=SECRET';

@@ -57,6 +57,6 @@ for (const peerHost of ['127.0.0.1', '0.0.0.0']) {
     await joinOpenCluster(data);
     const { status, err } = await check(data, peerHost);
     const record = JSON.stringify(readSecurityRecord(data));
-    t.strictSame({ status, err }, { status: 0, err: '' }, `after ${record}`);
+    t.equal(status, 0, `after ${record}: ${err}`);
   });
 }
