@@ -50,6 +50,19 @@ require_level() {
   exit 1
 }
 
+# Lets the new version check the files of each node that runs on a host, with the unit's variables.
+# Node reads the variables, because a shell would run the second word of an unquoted value.
+check_on() {
+  # shellcheck disable=SC2016 # The machine's shell expands this.
+  ssh "$1" 'trap "sudo rm -rf holdfast-check" EXIT
+    sudo touch /etc/default/holdfast && sudo npm install -g ./holdfast-new.tgz --prefix holdfast-check || exit
+    for file in $(sudo ls /etc/holdfast); do
+      [ "${file%.yaml}" != "$file" ] && systemctl is-active --quiet "${file%.yaml}" || continue
+      sudo node --env-file=/etc/default/holdfast holdfast-check/bin/holdfast \
+        serve --config "/etc/holdfast/$file" --check > /dev/null || exit
+    done'
+}
+
 prepare() {
   local host level name
   require_level
@@ -65,6 +78,7 @@ prepare() {
     state="No node was stopped. $host is not prepared, so repeat the step."
     ssh "$host" 'test -f holdfast.tgz || cp "holdfast-$(holdfast --version).tgz" holdfast.tgz'
     ssh "$host" 'cat > holdfast-new.tgz' < holdfast-new.tgz
+    check_on "$host"
     ssh "$host" "$remove_limit && echo $limit=$level | sudo tee -a /etc/default/holdfast"
   done
 }

@@ -7,8 +7,14 @@ import { blocksOf, type Machine, type Site } from './site.js';
 
 export const NODES = ['holdfast-1', 'holdfast-2', 'holdfast-3'];
 const PATIENCE_MS = 120_000;
-/** A stand-in for a package is the script that it installs as the command. */
+/**
+ * A stand-in for a package is the script that it installs as the command. Under a prefix, the
+ * command is a link to the program that this script runs.
+ */
 const NPM = `bin=/usr/local/bin/holdfast
+if [ "$4" = --prefix ]; then
+  mkdir -p "$5/bin" && exec ln -s "$(awk '$2 == "node" { print $3 }' "$3")" "$5/bin/holdfast"
+fi
 [ "$1 $2" = "install -g" ] && cp --remove-destination "$3" $bin && chmod 755 $bin`;
 
 /** The package of the working tree. */

@@ -98,7 +98,13 @@ async function failSteps(t: Test, upgrade: Upgrade): Promise<void> {
   await site.shell('ssh holdfast-2 mv holdfast.tgz aside.tgz');
   await t.rejects(upgrade.follow('Prepare\n'), /holdfast-2 lacks the package.*No node was stop/s);
   await site.shell('ssh holdfast-2 mv aside.tgz holdfast.tgz');
+  // The running node has not read this, and the new version would not start with it.
+  const variables = (text: string) =>
+    site.shell(`echo '${text}' | ssh holdfast-3 sudo tee /etc/default/holdfast`);
+  await variables('HOLDFAST_DATA=/dev/shm/holdfast');
+  await t.rejects(upgrade.follow('Prepare\n'), /is on tmpfs.*holdfast-3 is not prepared/s);
   await t.rejects(install(), /holdfast-3 is not prepared.*No node was stopped/s);
+  await variables('');
   await upgrade.follow('Prepare\n');
 
   await site.shell('ssh holdfast-3 rm holdfast-new.tgz');
