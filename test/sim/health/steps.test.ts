@@ -4,7 +4,7 @@
  */
 import t from 'tap';
 import { CHANGE_CONFIRM_MS } from '../../../src/replica/limits.js';
-import { OutcomeCode } from '../../../src/schema/errors.js';
+import { ErrorCode, OutcomeCode } from '../../../src/schema/errors.js';
 import { MembersAction } from '../../../src/schema/events.js';
 import { sized } from '../../repo/size.js';
 import type { SimNode } from '../sim-cluster.js';
@@ -41,14 +41,26 @@ function build(seed: number, size: number) {
     site.impair(node, kind);
   }
   site.pass(8);
+  // The leader learns of a recovery only from the node's next replies.
+  if ([...kinds.keys()].some((node) => hasRecovered(kinds, node))) site.pass(1);
   return { site, voters, learner, kinds };
 }
 
-/** A slow disk now and then needs longer for an entry than the leader waits. */
+/** A reverted node is sound again once it has installed a snapshot with what it had lost. */
+function hasRecovered(kinds: ReadonlyMap<SimNode, Kind>, node: SimNode): boolean {
+  const { snapshots_installed, lost_entries } = node.replica?.summary().counters ?? {};
+  return kinds.get(node) === 'reverted' && Boolean(snapshots_installed) && !lost_entries;
+}
+
+/**
+ * A slow disk now and then needs longer for an entry than the leader waits. If it must also store
+ * its votes for a new leader, the change can still be in progress when the command gives up.
+ */
 function askTwiceIfLate(site: Impaired, action: MembersAction, node: SimNode): number | undefined {
   const limitUs = site.world.nowUs + CHANGE_CONFIRM_MS * 1_000;
   const code = site.change(action, node)?.[1];
-  const hasWaitedOut = code === OutcomeCode.Conflict && site.world.nowUs >= limitUs;
+  const isLate = code === OutcomeCode.Conflict || code === ErrorCode.Overloaded;
+  const hasWaitedOut = isLate && site.world.nowUs >= limitUs;
   return hasWaitedOut ? site.change(action, node)?.[1] : code;
 }
 
@@ -93,7 +105,8 @@ function trySeed(seed: number, size: number): { outcome: string; faults: string[
     kinds.size === 0 || (step === 'add' ? wasGranting : isRepair && hasLinks && quorums);
   const inTime = storing.filter((each) => kinds.get(each) !== 'slow' || !needsSnapshot(site, each));
   const isTooLate = isRepair && inTime.length * 2 <= left.length;
-  if (isDue && !isAllowed && !isTooLate) faults.push('it was refused');
+  const isSpared = step === 'remove' && hasRecovered(kinds, node);
+  if (isDue && !isAllowed && !isTooLate && !isSpared) faults.push('it was refused');
   // A repair is never refused, even if the voters that remain are slow or low on space.
   const leavesSound = 2 * left.filter((each) => !kinds.has(each)).length > left.length;
   if (wasGranting && (leavesSound || !isRepair) && !site.grants())
