@@ -57,6 +57,10 @@ const MANY_CALLERS = 64;
 /** Each caller of the command is two processes, so more would measure only the scheduler. */
 const MANY_COMMANDS = 4;
 
+export function manyCallersOf(client: InterfaceName): number {
+  return client === 'command' ? MANY_COMMANDS : MANY_CALLERS;
+}
+
 export interface FeaturePlan {
   readonly clients: readonly InterfaceName[];
   readonly features: readonly FeatureName[];
@@ -98,8 +102,7 @@ function checkOffered({ clients, features }: FeaturePlan): void {
 export function casesOf({ clients, features }: FeaturePlan, inflight: number | null): Case[] {
   return clients.flatMap((client) => {
     const offered: readonly FeatureName[] = INTERFACES[client];
-    const many = client === 'command' ? MANY_COMMANDS : MANY_CALLERS;
-    return (inflight === null ? [1, many] : [inflight]).flatMap((callers) =>
+    return (inflight === null ? [1, manyCallersOf(client)] : [inflight]).flatMap((callers) =>
       offered
         .filter((feature) => feature === 'lock' || features.includes(feature))
         .filter((feature) => feature !== 'hot' || callers > 1)

@@ -1,6 +1,6 @@
 /**
- * One round of `languages`: the Python and Go clients on Holdfast, and each language's etcd library
- * on etcd. Only one service runs at a time.
+ * One round of `languages`: the Python and Go clients on Holdfast, each language's etcd library on
+ * etcd, and redis-py on Valkey. Only one service runs at a time.
  */
 import type { Target } from '../cluster/target.js';
 import type { Check } from '../cluster/verdict.js';
@@ -12,6 +12,7 @@ import { runLoad, runUnrecorded, say, sleep, WARM_UP_MS, type Window } from '../
 import type { BenchOptions } from '../options.js';
 import { Etcd } from '../peers/etcd.js';
 import { LOOPBACK } from '../peers/peer.js';
+import { Redlock } from '../peers/redlock.js';
 import {
   inTurn,
   type Judged,
@@ -21,8 +22,14 @@ import {
   type Round,
 } from '../profiles/run.js';
 import { format } from '../reports/spread.js';
-import { CASES, HELD_LEASES, LANGUAGES, type Language, type Service } from './plan.js';
-import { buildGoWorker, requirePrograms, workerCommand } from './programs.js';
+import { CASES, HELD_LEASES, LANGUAGES, type Language, SERVICES, type Service } from './plan.js';
+import {
+  buildGoWorker,
+  installRedisPy,
+  redisPyVersions,
+  requirePrograms,
+  workerCommand,
+} from './programs.js';
 import { HELD_TTL_S, type Requests, readRequests, requestsPerInterval } from './renewals.js';
 import { WorkerLoad } from './worker-load.js';
 
@@ -33,17 +40,22 @@ const HEAVIEST = CASES.at(-1) as Case;
 /** Neither language compiles at run time, so a worker only has to open its connections. */
 const WORKER_WARM_UP_MS = 1_000;
 /** python-etcd3 leaves a lease behind for each lock. Their expiry would slow later samples. */
-const TTL_S = { holdfast: LEASE_TTL_MS / 1_000, etcd: 3_600 };
+const ETCD_TTL_S = 3_600;
 const HOLDING_CALLERS = 20;
+
+function titleOf(service: Service, each: Case): string {
+  return `${each.title}, ${SERVICES[service]}`;
+}
 
 function cycling(service: Service, each: Case, endpoints: readonly string[]): WorkerLoad {
   const command = workerCommand(each.language, service);
-  const title = `${each.title} on ${service}`;
-  return new WorkerLoad({ title, command, endpoints, callers: each.callers, ttlS: TTL_S[service] });
+  const title = titleOf(service, each);
+  const ttlS = service === 'etcd' ? ETCD_TTL_S : LEASE_TTL_MS / 1_000;
+  return new WorkerLoad({ title, command, endpoints, callers: each.callers, ttlS });
 }
 
 class LanguagesRound {
-  readonly samples: Record<Service, Record<string, unknown>> = { holdfast: {}, etcd: {} };
+  readonly samples: Record<string, Record<string, unknown>> = {};
   readonly holding: Record<string, Requests> = {};
   readonly checks: Check[] = [];
   readonly latencies = new Map<string, Latency>();
@@ -71,25 +83,40 @@ class LanguagesRound {
   }
 
   async onEtcd(): Promise<void> {
-    const { seconds, round } = this;
     const etcd = new Etcd();
-    const onLeader = async (each: Case): Promise<WorkerLoad> =>
-      cycling('etcd', each, [`${LOOPBACK}:${await etcd.leader()}`]);
+    const onLeader = async (): Promise<string[]> => [`${LOOPBACK}:${await etcd.leader()}`];
     try {
       await etcd.start();
       // etcd is compiled ahead of time, so it needs less warm-up than the nodes.
-      const warming = await onLeader(HEAVIEST);
+      const warming = cycling('etcd', HEAVIEST, await onLeader());
       await warming.open();
-      await sleep(round.warmUps.begin('new etcd members', WARM_UP_MS));
+      await sleep(this.round.warmUps.begin('new etcd members', WARM_UP_MS));
       await warming.stop();
-      for (const each of inTurn(CASES, round.index)) {
-        const load = await onLeader(each);
-        const warmUpMs = round.warmUps.begin(`${each.title} on etcd`, WORKER_WARM_UP_MS);
-        const sample = await sampleOutside(load, { inflight: each.callers, warmUpMs, seconds });
-        this.add('etcd', each, sample, load.meter);
-      }
+      await this.sample('etcd', onLeader);
     } finally {
       await etcd.stop();
+    }
+  }
+
+  /** The lock of redis-py knows only one server. */
+  async onRedis(service: 'redis' | 'redis_volatile'): Promise<void> {
+    const redis = new Redlock(service === 'redis');
+    try {
+      await redis.start(1);
+      await this.sample(service, async () => redis.endpoints);
+    } finally {
+      await redis.stop();
+    }
+  }
+
+  private async sample(service: Service, endpoints: () => Promise<string[]>): Promise<void> {
+    const { seconds, round } = this;
+    const cases = CASES.filter(({ language }) => language.others.includes(service));
+    for (const each of inTurn(cases, round.index)) {
+      const load = cycling(service, each, await endpoints());
+      const warmUpMs = round.warmUps.begin(titleOf(service, each), WORKER_WARM_UP_MS);
+      const sample = await sampleOutside(load, { inflight: each.callers, warmUpMs, seconds });
+      this.add(service, each, sample, load.meter);
     }
   }
 
@@ -111,9 +138,10 @@ class LanguagesRound {
   }
 
   private add(service: Service, each: Case, sample: Sample, meter: Meter): void {
-    const name = `${each.title} on ${service}`;
+    const name = titleOf(service, each);
     const locks = sample.ops_per_second / 2;
-    this.samples[service][each.key] = { locks_per_second: locks, ...sample };
+    const figures = { locks_per_second: locks, ...sample };
+    this.samples[service] = { ...this.samples[service], [each.key]: figures };
     this.latencies.set(name, meter.total());
     const detail = `${meter.operations} answers, ${meter.errors} errors`;
     this.checks.push({ name, isKept: meter.operations > 0 && meter.errors === 0, detail });
@@ -126,15 +154,22 @@ export async function languagesRound(
   round: Round,
   measure: OnNodes,
 ): Promise<Judged> {
-  const versions = requirePrograms();
+  const versions = [...requirePrograms(), ...redisPyVersions()];
   if (round.index === 0) {
     await buildGoWorker('holdfast');
     await buildGoWorker('etcd');
+    installRedisPy();
   }
   const state = new LanguagesRound(options.durationS, round);
-  if (round.index % 2 === 1) await state.onEtcd();
+  const onOthers = async (): Promise<void> => {
+    await state.onEtcd();
+    for (const service of inTurn(['redis', 'redis_volatile'] as const, round.index)) {
+      await state.onRedis(service);
+    }
+  };
+  if (round.index % 2 === 1) await onOthers();
   const judged = await measure((target) => state.onHoldfast(target));
-  if (round.index % 2 === 0) await state.onEtcd();
+  if (round.index % 2 === 0) await onOthers();
   const { samples, holding, checks, latencies } = state;
   const extra = { languages: { ...samples, holding }, versions };
   return { ...judged, run: { ...judged.run, extra, checks, latencies } };

@@ -1,4 +1,5 @@
-/** Finds the programs that the `languages` profile needs, and builds its Go workers. */
+/** Finds the programs that the `languages` profile needs, and builds its workers. */
+import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -9,6 +10,7 @@ import { projectFile } from '../../test/repo/paths.js';
 import { say } from '../meters/window.js';
 import { ETCD_ADVICE, Etcd } from '../peers/etcd.js';
 import { firstLine } from '../peers/peer.js';
+import { Redlock, VALKEY_ADVICE } from '../peers/redlock.js';
 import { EXIT_UNAVAILABLE, UsageError } from '../usage-error.js';
 import type { Language, Service } from './plan.js';
 
@@ -18,6 +20,7 @@ export const ETCD_FLAGS = ['-modfile=etcd.mod', '-tags=etcd'];
 /** Only Debian's own interpreter finds Debian's Python packages. */
 export const PYTHON = '/usr/bin/python3';
 const ETCD3_VERSION = 'import etcd3; print("python-etcd3", etcd3.__version__)';
+const REQUIREMENTS = projectFile('loadtest/languages/requirements.txt');
 
 /** The version of each program, or null if it is missing, by the advice on how to get it. */
 type Installed = Readonly<Record<string, string | null>>;
@@ -25,6 +28,7 @@ type Installed = Readonly<Record<string, string | null>>;
 function findInstalled(): Installed {
   return {
     [`etcd: ${ETCD_ADVICE}`]: new Etcd().version(),
+    [`Valkey: ${VALKEY_ADVICE}`]: new Redlock().version(),
     'Python: apt-get install python3': firstLine(PYTHON, '--version'),
     'python-etcd3: apt-get install python3-etcd3': firstLine(PYTHON, '-c', ETCD3_VERSION),
     'Go: install version 1.26 or later': firstLine(toolPath('go'), 'env', 'GOVERSION'),
@@ -52,6 +56,26 @@ export async function buildGoWorker(service: Service): Promise<void> {
   });
 }
 
+function redisPyDirectory(): string {
+  return path.join(tmpdir(), 'redis-py');
+}
+
+/** The pinned packages, such as `redis 8.2.1`. */
+export function redisPyVersions(): string[] {
+  return readFileSync(REQUIREMENTS, 'utf8').trim().replaceAll('==', ' ').split('\n');
+}
+
+/** Installs into the benchmark's scratch directory. Throws UsageError. */
+export function installRedisPy(): void {
+  say('installing redis-py');
+  const words = ['install', '--no-deps', '--target', redisPyDirectory(), '-r', REQUIREMENTS];
+  try {
+    execFileSync(PYTHON, ['-m', 'pip', ...words], { stdio: 'pipe' });
+  } catch (error) {
+    throw new UsageError(messageOf(error), EXIT_UNAVAILABLE);
+  }
+}
+
 const GO_WORKERS = new Map<string, Promise<string>>();
 
 async function buildAgainst(root: string, module: string): Promise<string> {
@@ -77,6 +101,6 @@ export function goWorkerOf(root: string, module = WORKER_MODULE): Promise<string
 /** A worker's program and first arguments. */
 export function workerCommand(language: Language, service: Service): string[] {
   if (language.key === 'go') return [goWorker(service)];
-  const modules = `PYTHONPATH=${projectFile('src/clients/python')}`;
+  const modules = `PYTHONPATH=${projectFile('src/clients/python')}:${redisPyDirectory()}`;
   return ['env', modules, PYTHON, '-B', projectFile('loadtest/languages/worker.py'), service];
 }

@@ -61,6 +61,33 @@ class Etcd:
         self.client.close()
 
 
+class Redis:
+    def __init__(self, endpoints: list[str], ttl_s: int) -> None:
+        host, port = endpoints[0].split(":")
+        self.client = importlib.import_module("redis").Redis(host, int(port))
+        self.ttl_s = ttl_s
+
+    def acquire(self, name: str) -> Any:
+        lock = self.client.lock(name, timeout=self.ttl_s)
+        if not lock.acquire(blocking=False):
+            raise RuntimeError(f"{name} was not acquired")
+        return lock
+
+    def release(self, held: Any) -> None:
+        held.release()
+
+    def close(self) -> None:
+        self.client.close()
+
+
+LIBRARIES: dict[str, Callable[[list[str], int], Library]] = {
+    "holdfast": Holdfast,
+    "etcd": Etcd,
+    "redis": Redis,
+    "redis_volatile": Redis,
+}
+
+
 class Worker:
     def __init__(self, library: Library) -> None:
         self.library = library
@@ -102,8 +129,7 @@ def main() -> None:
     service, mode, endpoints = sys.argv[1:4]
     callers, name_count, ttl_s = map(int, sys.argv[4:])
     threading.excepthook = fail
-    connect = Etcd if service == "etcd" else Holdfast
-    worker = Worker(connect(endpoints.split(","), ttl_s))
+    worker = Worker(LIBRARIES[service](endpoints.split(","), ttl_s))
     names = [f"load/{index}" for index in range(name_count)]
     work = worker.hold if mode == "hold" else worker.cycle
     threads = [threading.Thread(target=work, args=(names[at::callers],)) for at in range(callers)]

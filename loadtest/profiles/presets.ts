@@ -103,7 +103,7 @@ export const PROFILES: Readonly<Record<string, ProfileDefaults>> = {
     leases: 1_000_000,
   },
   languages: {
-    ...steady('the Python and Go clients, 1 and 64 callers; beside their etcd libraries', 0, 2),
+    ...steady('the Python and Go clients, 1 and 64 callers; beside etcd and redis-py', 0, 2),
     warmUpS: 15,
   },
   java: steady('the Java client; beside TypeScript, Curator, jetcd and Redisson', 0, 3),

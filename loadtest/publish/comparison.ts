@@ -1,5 +1,11 @@
 /** Sets each client beside the other services that ran in the same interleaved run. */
-import type { MANY_CALLERS } from '../languages/plan.js';
+import {
+  LANGUAGES,
+  type Language,
+  type MANY_CALLERS,
+  SERVICES,
+  type Service,
+} from '../languages/plan.js';
 import { SYSTEMS, type SystemKey } from '../peers/systems.js';
 import type { Spread } from '../reports/spread.js';
 import { measureOf, type Results } from './results.js';
@@ -52,17 +58,18 @@ function typescript(results: Results, callers: Callers): Group {
   };
 }
 
-function language({ runs }: Results, client: string, callers: Callers): Group {
-  const key = `${client.toLowerCase()}_${callers}`;
-  const of = (service: string): Figures => {
-    const measure = (part: string): Spread =>
-      measureOf(runs.languages, `${key}${part}_on_${service.toLowerCase()}`);
+function inLanguage({ runs }: Results, language: Language, callers: Callers): Group {
+  const key = `${language.key}_${callers}`;
+  const of = (id: Service): Figures => {
+    const service = SERVICES[id];
+    const measure = (part: string): Spread => measureOf(runs.languages, `${key}${part}_on_${id}`);
     // This profile counts locks, and a lock is two operations.
     const { median, min, max } = measure('');
     const rate = { median: 2 * median, min: 2 * min, max: 2 * max };
     return { service, rate, p50Ms: measure('_p50_ms').median, p99Ms: measure('_p99_ms').median };
   };
-  return { client, own: of('Holdfast'), others: [of('etcd')] };
+  const others = language.others.filter((id) => `${key}_on_${id}` in runs.languages.measures);
+  return { client: language.name, own: of('holdfast'), others: others.map(of) };
 }
 
 function http({ runs }: Results, callers: Callers): Group {
@@ -77,6 +84,6 @@ function http({ runs }: Results, callers: Callers): Group {
 }
 
 export function groupsOf(results: Results, callers: Callers): Group[] {
-  const languages = ['Go', 'Python'].map((client) => language(results, client, callers));
+  const languages = LANGUAGES.toReversed().map((each) => inLanguage(results, each, callers));
   return [...languages, http(results, callers), typescript(results, callers)];
 }

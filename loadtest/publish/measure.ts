@@ -19,17 +19,22 @@ import {
 const EXIT_INVALID = 1;
 const DIGITS = 6;
 
-/** The other figures of a scene may be null, which stands for a time that never came. */
-const PUBLISHED_OF_SCENES = /\.(gap_ms|lost_\d+s)$/;
+/**
+ * These profiles have no checks, because a fault ends their run without a report. They also have
+ * far more measures than the page shows, and a scene's may be null for a time that never came.
+ */
+const PUBLISHED_OF: Readonly<Record<string, RegExp>> = {
+  network: /\.(gap_ms|lost_\d+s)$/,
+  features: /\.per_second$/,
+};
 
-/** A report of the profile `network` has no checks, because a fault ends that run without one. */
 function isValidRun(report: Summary): boolean {
-  return report.profile === 'network' || isSound(report);
+  return report.profile in PUBLISHED_OF || isSound(report);
 }
 
 function resultOf(report: Summary): RunResult {
   const measures = Object.entries(report.measures)
-    .filter(([name]) => report.profile !== 'network' || PUBLISHED_OF_SCENES.test(name))
+    .filter(([name]) => PUBLISHED_OF[report.profile]?.test(name) ?? true)
     .map(([name, { median, min, max }]) => {
       return [name, [median, min, max].map((value) => Number(value.toPrecision(DIGITS)))];
     });

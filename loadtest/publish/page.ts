@@ -13,6 +13,7 @@ import {
   slowDiskSection,
 } from './cluster-sections.js';
 import { failoverSection } from './failover-section.js';
+import { featuresSection } from './features-section.js';
 import { javaSection } from './java-section.js';
 import type { Results } from './results.js';
 import { sustainedFlags } from './sustained.js';
@@ -41,6 +42,10 @@ function servicesSection({ runs, node_flags: flags }: Results): string[] {
   const [redlock, redis] = [versionOf('node-redlock'), versionOf('Redlock')];
   const used = (name: string): string =>
     runs.languages.versions.find((each) => each.startsWith(name)) ?? name;
+  const redisPy = runs.languages.versions.includes(used('redis '))
+    ? ` The \`Lock\` of redis-py (${used('redis ')} with ${used('hiredis')}) ran on **one** server
+  with either of Redlock’s settings. It waits for no majority, and has no token and no renewal.`
+    : '';
   return [
     '## What was compared',
     table(
@@ -65,7 +70,7 @@ measured, and ZooKeeper only from Java. Each client ran beside these libraries:`
     `- **Go:** etcd’s \`concurrency.Mutex\`, built with ${used('go1')}, with one session,
   connected to the leader.
 - **Python:** the \`Lock\` of ${used('python-etcd3')} on ${used('Python')}, connected
-  to the leader.
+  to the leader.${redisPy}
 - **HTTP:** autocannon sends to each service’s leader. Through etcd’s JSON gateway, an acquire is
   one transaction under a shared lease, and a release is a delete.
 - **TypeScript:** ${versionOf('etcd3')}, and ${redlock}.
@@ -95,6 +100,7 @@ export function benchmarksPage(results: Results): string {
     throughputSection,
     batchesSection,
     javaSection,
+    featuresSection,
     designRateSection,
     leaderCpuSection,
     securitySection,

@@ -35,6 +35,7 @@ export const RUNS = {
   libraries: `--profile peers --systems ${SYSTEMS} --duration 2 --warm-up 15 --rounds 5`,
   languages: '--profile languages --warm-up 25 --rounds 5',
   java: '--profile java --rounds 3',
+  features: '--profile features --tables empty --warm-up 60 --rounds 3',
   httpOne: '--profile http --connections 1 --duration 3 --rounds 3',
   httpMany: `--profile http ${BEYOND_RETENTION}`,
   httpBatch: `--profile http-batch ${MANY_RESULTS} ${BEYOND_RETENTION}`,

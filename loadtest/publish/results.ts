@@ -11,7 +11,7 @@ const RESULTS_FILE = 'loadtest/publish/results.json';
 
 export interface RunResult {
   readonly command: string;
-  /** Absent for `network`. */
+  /** Absent for `network` and `features`. */
   readonly synced_appends_per_second?: number;
   /** The median, minimum and maximum over the rounds. */
   readonly measures: Readonly<Record<string, readonly number[]>>;

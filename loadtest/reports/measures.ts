@@ -1,6 +1,6 @@
 /** What each profile measures over its rounds, as paths into the report of one round. */
 import { JAVA_CASES, JAVA_SERVICES } from '../java/plan.js';
-import { CASES, LANGUAGES } from '../languages/plan.js';
+import { CASES, LANGUAGES, SERVICES } from '../languages/plan.js';
 import type { ConnectionStep } from '../profiles/run-connections.js';
 import { type CurvePoint, nodesTitle } from '../profiles/run-curve.js';
 import type { Report } from './report.js';
@@ -184,12 +184,15 @@ function curveDefinitions(points: readonly CurvePoint[]): Definitions {
 
 function languageDefinitions(): Definitions {
   const found: Record<string, Definition> = {};
-  for (const { key, title } of CASES) {
+  for (const { key, title, language } of CASES) {
     const rate = (service: string): string => `languages.${service}.${key}.locks_per_second`;
-    found[`${key}_on_holdfast`] = [`${title}: Holdfast, locks/s`, rate('holdfast')];
-    found[`${key}_on_etcd`] = [`${title}: etcd, locks/s`, rate('etcd')];
-    found[`${key}_over_etcd`] = [`${title}: Holdfast ÷ etcd`, rate('holdfast'), rate('etcd')];
-    for (const [service, name] of Object.entries({ holdfast: 'Holdfast', etcd: 'etcd' })) {
+    for (const service of ['holdfast', ...language.others] as const) {
+      const name = SERVICES[service];
+      found[`${key}_on_${service}`] = [`${title}: ${name}, locks/s`, rate(service)];
+      if (service !== 'holdfast') {
+        const label = `${title}: Holdfast ÷ ${name}`;
+        found[`${key}_over_${service}`] = [label, rate('holdfast'), rate(service)];
+      }
       for (const percentile of ['p50', 'p99']) {
         const path = `languages.${service}.${key}.${percentile}_ms`;
         found[`${key}_${percentile}_ms_on_${service}`] = [

@@ -59,6 +59,8 @@ export const LANGUAGE_FIELDS: Fields = {
   languages: {
     holdfast: lockRates(30),
     etcd: lockRates(20),
+    redis: lockRates(10),
+    redis_volatile: lockRates(60),
     holding: { python: { renewals: 1, others: 1 }, go: { renewals: 2, others: 3 } },
   },
 };

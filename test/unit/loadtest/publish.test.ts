@@ -1,6 +1,8 @@
 /** `npm run bench:publish` with made-up rounds, which the real code summarises. */
 import t from 'tap';
 import type { LostRound } from '../../../loadtest/cluster/leader-loss.js';
+import { casesOf, type FeaturePlan } from '../../../loadtest/features/plan.js';
+import { featureMeasures } from '../../../loadtest/features/results.js';
 import { processorOf } from '../../../loadtest/meters/machine.js';
 import type { NetworkPlan } from '../../../loadtest/network/plan.js';
 import { networkMeasures } from '../../../loadtest/network/results.js';
@@ -48,11 +50,22 @@ function networkReport({ scenes, clients }: NetworkPlan): Summary {
   return JSON.parse(JSON.stringify({ ...report, measures: networkMeasures(samples) }));
 }
 
+/** Each caller makes ten cycles a second. */
+function featuresReport(plan: FeaturePlan): Summary {
+  const costs = { table: 'empty', client_cpu_us: 1, nodes_cpu_us: 1, commits: 1 } as const;
+  const samples = casesOf(plan, null).map((each) => {
+    return { ...each, ...costs, per_second: 10 * each.callers };
+  });
+  const report = { profile: 'features', commit: COMMIT, command: 'features' };
+  return JSON.parse(JSON.stringify({ ...report, measures: featureMeasures(samples, []) }));
+}
+
 /** A report with the fields of every profile. Redis without fsync is twice as fast as the rest. */
 function reportOf(flags: string, changes: Fields = {}): Summary {
   const parsed = parseBench(flags.split(' '));
   if (parsed.kind !== 'run') throw new Error(flags);
-  const { systems, rates, rate, network } = parsed.options;
+  const { systems, rates, rate, network, features } = parsed.options;
+  if (features) return featuresReport(features);
   if (network) return networkReport(network);
   const samples = slicesOf(systems, 1).map((slice) => {
     const rate = slice.key === 'node-redlock-volatile' ? 1_000 : 500;
@@ -83,6 +96,9 @@ t.test('the planned runs fill the pages, which say where Holdfast falls short', 
   const page = files.get('docs/BENCHMARKS.md');
   t.match(page, '- TypeScript: Redlock in memory has 2 times Holdfast’s rate.');
   t.notMatch(page, '- Go: etcd has');
+  t.match(page, '- Python: redis-py in memory has 2 times Holdfast’s rate and a shorter median.');
+  t.match(page, '| a set of four | 640 | 640 | 640 | 640 | 640 | 640 | 640 | 40 |');
+  t.match(page, '| a lock and a write to S3 | 10 | 640 |');
   t.match(page, '| Go | **Holdfast** | 2 | 9 | 3,840 |', 'a lock is two operations');
   t.match(page, '| 64 callers | Curator on ZooKeeper | 7 | 100 | 5 |');
   for (const text of [page, files.get('README.md')]) {
