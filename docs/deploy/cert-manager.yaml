@@ -1,5 +1,5 @@
 # A CA for this cluster alone, and a certificate for each of five nodes, from cert-manager.
-# docs/operations/containers.md has the steps.
+# docs/operations/kubernetes.md has the steps.
 apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata: { name: holdfast-self-signed, namespace: holdfast }

@@ -1,4 +1,4 @@
-# A job that logs in with its service account; docs/operations/containers.md has the steps.
+# A job that logs in with its service account; docs/operations/kubernetes.md has the steps.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

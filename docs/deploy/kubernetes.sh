@@ -1,12 +1,12 @@
 # shellcheck shell=bash
 # Bash functions for the cluster of the chart. In the directory that has
-# root.token, run `source kubernetes.sh`. docs/operations/maintenance-kubernetes.md uses them.
+# root.token, run `source kubernetes.sh`. docs/operations/kubernetes.md uses them.
 # Set KUBE_NAMESPACE if the cluster is not in the namespace holdfast.
 #
 # No function stops a node that the majority needs. The holdfast command of this machine decides
 # that, because a pod may run an earlier version. An unknown answer stops and deletes nothing.
 
-START_AGAIN='If the cluster was never created, see "Start again before init" in docs/operations/containers.md.'
+START_AGAIN='If the cluster was never created, see "Start again before init" in docs/operations/kubernetes.md.'
 
 in_namespace() {
   kubectl -n "${KUBE_NAMESPACE:-holdfast}" "$@"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Restarts the nodes on the given hosts, one host at a time. It stops a node only while all members
-# of all shards are healthy. docs/operations/maintenance.md has examples.
+# of all shards are healthy. docs/operations/deploying.md has examples.
 #
 #   bash rolling-restart.sh [--run COMMAND] HOST...
 #

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Functions with which the commands of maintenance.md and backup.md work for any number of shards.
+# Functions with which the commands of deploying.md and backup.md work for any number of shards.
 # Load them in ~/holdfast-cluster with `. ./shards.sh`.
 #
 # The shard main has the files holdfast.service and holdfast.yaml. Any other has

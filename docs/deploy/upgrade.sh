@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The steps of an upgrade, for all machines of all shards. docs/operations/upgrading.md explains
+# The steps of an upgrade, for all machines of all shards. docs/operations/deploying.md explains
 # them. A step checks every machine before it stops a node, and may be repeated.
 #
 #   bash upgrade.sh prepare | install HOST... | verify | back | rescue HOST | accept
@@ -46,7 +46,7 @@ require_level() {
   lowest=$(feature_level min)
   [ "$lowest" -lt "$floor" ] || return 0
   echo "The cluster is at feature level $lowest, and these steps need level $floor. Upgrade it to 0.6.0" \
-    'first and accept that, or see "Upgrade from an earlier release" in docs/operations/older-versions.md.' >&2
+    'first and accept that, or see "Upgrade from an earlier release" in docs/operations/upgrading.md.' >&2
   exit 1
 }
 

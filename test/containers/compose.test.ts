@@ -26,16 +26,16 @@ const untilHealthy = () => lab.until('holdfast status --require-healthy');
 
 t.test('Compose gives a secured cluster, also under a strict umask', { bail: true }, async (t) => {
   await lab.shell('umask 077');
-  await lab.follow('containers', 'The deployment files', 1);
   await lab.follow('containers', 'Compose', 1);
+  await lab.follow('containers', 'Compose', 2);
   const check = 'podman healthcheck run holdfast-holdfast-1-1';
   t.not(await lab.type(check).ended, 0, 'a node is not healthy before init');
-  await lab.follow('containers', 'Compose', 2);
+  await lab.follow('containers', 'Compose', 3);
   await lab.until(check);
   await lab.follow('deploying', '5. ', 1);
   t.ok((await takeToken()) > 0);
   t.equal(await lab.type('HOLDFAST_AUTH_TOKEN= holdfast lock jobs/a -- true').ended, 77);
-  await lab.follow('containers', 'Compose', 2);
+  await lab.follow('containers', 'Compose', 3);
   t.match(await lab.shell('holdfast auth whoami'), /root/, 'a second init has kept the token');
   const limits = await lab.shell('cat /proc/$(pgrep -of "bin/holdfast serve")/limits');
   t.match(limits, /core file size +0 +0/);

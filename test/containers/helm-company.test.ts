@@ -7,7 +7,6 @@ import {
   createPrincipals,
   field,
   KUBECTL,
-  MAINTENANCE,
   Observer,
   ofPods,
   runCronJob,
@@ -24,14 +23,14 @@ const VALUES = [
   'podSecurityContext.runAsGroup=0,resources.limits.cpu=2,resources.requests.cpu=100m',
   'nodes=3,service.type=NodePort,config.log-level=error',
 ];
-const INSTALL = `${block('containers', 'Certificates from', 1).split('kubectl')[0]!.trim()} \\
+const INSTALL = `${block('kubernetes', 'Certificates from', 1).split('kubectl')[0]!.trim()} \\
   -f ~/company.yaml --set ${VALUES}`;
 
 const lab = await Lab.kubernetes(t, 5);
 let observer: Observer;
 
 t.test('init is refused while one zone has a majority of the pods', { bail: true }, async (t) => {
-  const { text } = codeBlocks(readPage('docs/operations/containers.md')).find((each) =>
+  const { text } = codeBlocks(readPage('docs/operations/kubernetes.md')).find((each) =>
     each.text.includes('serviceAccountName'),
   )!;
   fs.writeFileSync(`${lab.home}/company.yaml`, text);
@@ -40,16 +39,16 @@ t.test('init is refused while one zone has a majority of the pods', { bail: true
     ${KUBECTL} create quota team --hard=${QUOTA}
     kubectl label node m1 m2 m4 pool=system
     ${ISSUE_CA}\n${issueNodes(30)}\n${INSTALL}`);
-  await lab.follow('containers', 'Helm', 3);
+  await lab.follow('kubernetes', 'Install', 3);
   await lab.shell('source kubernetes.sh');
   await t.rejects(lab.shell('holdfast init --auth'), /the zone z1 has 2 of the pods/);
   await lab.until('unused_claims');
-  await lab.follow('containers', 'Start again', 1);
+  await lab.follow('kubernetes', 'Start again', 1);
 });
 
 t.test('the cluster is created', { bail: true }, async (t) => {
   await lab.shell(`kubectl label node m3 m5 pool=system; ${INSTALL}`);
-  await lab.follow('containers', 'Helm', 4);
+  await lab.follow('kubernetes', 'Install', 4);
   await createPrincipals(lab);
   t.equal(await lab.shell(`${KUBECTL} exec holdfast-0 -- id -u`), `${ID}\n`);
   const name = 'holdfast.holdfast.svc.cluster.local';
@@ -80,24 +79,24 @@ t.test('renewed secrets need no restart', async (t) => {
 });
 
 t.test('the quota admits the check, a backup, the canary and the pod for repairs', async (t) => {
-  await lab.follow(MAINTENANCE, 'Back up on a schedule', 1);
-  await lab.shell(block('maintenance', 'Run the canary', 1).split('\n').slice(0, 4).join('\n'));
-  await lab.follow(MAINTENANCE, 'Schedule the canary', 1);
+  await lab.follow('kubernetes', 'Back up on a schedule', 1);
+  await lab.shell(block('deploying', 'Run the canary', 1).split('\n').slice(0, 4).join('\n'));
+  await lab.follow('kubernetes', 'Schedule the canary', 1);
   await lab.shell(`${UPGRADE} --set backup.enabled=true,canary.enabled=true`);
-  t.match(await lab.follow(MAINTENANCE, 'Back up on a schedule', 3, 4), /no fault/);
+  t.match(await lab.follow('kubernetes', 'Back up on a schedule', 3, 4), /no fault/);
   t.match(await runCronJob(lab, 'holdfast', 'holdfast-canary'), /"complete":true/);
   const other = `${UPGRADE} --set backup.storage.className=other`;
   await t.rejects(lab.shell(other), /backup.storage.className.*would delete the backups/);
 });
 
 t.test('a volume is replaced at the log level error', async (t) => {
-  await lab.follow(MAINTENANCE, 'Replace a volume', 2);
+  await lab.follow('kubernetes', 'Replace a volume', 2);
   t.match(await untilHealthy(lab), '3 of 3 up');
   await observer.assertUnharmed(t);
 });
 
 t.test('the claims can be enlarged', async (t) => {
   await lab.shell(`kubectl patch storageclass local -p '{"allowVolumeExpansion":true}'`);
-  await lab.follow(MAINTENANCE, 'Enlarge a volume', 1);
+  await lab.follow('kubernetes', 'Enlarge a volume', 1);
   t.equal(await field(lab, 'pvc/data-holdfast-1', '.spec.resources.requests.storage'), '20Gi');
 });

@@ -7,7 +7,6 @@ import {
   drainAll,
   KUBECTL,
   killMachine,
-  MAINTENANCE,
   machineOf,
   Observer,
   ofPods,
@@ -17,7 +16,7 @@ import {
 import { block, Lab, tokenIn } from './lab.js';
 
 const WORK_DIRECTORY = 'mkdir -m 700 ~/holdfast-cluster && cd ~/holdfast-cluster';
-const INSTALL = block('containers', 'Helm', 2).split('kubectl')[0] ?? '';
+const INSTALL = block('kubernetes', 'Install', 2).split('kubectl')[0] ?? '';
 const lab = await Lab.kubernetes(t, 7);
 const clusterId = async () => JSON.parse(await lab.shell('holdfast status --json')).cluster_id;
 const zoneOf = (machine: string): number => (Number(machine.slice(1)) - 1) % 3;
@@ -25,15 +24,15 @@ let observer: Observer;
 
 t.test('a few commands give five secured nodes and a first lock', { bail: true }, async (t) => {
   const engine = await Lab.podman(t);
-  await engine.shell(`${WORK_DIRECTORY}\n${block('containers', 'Helm', 1)}`);
+  await engine.shell(`${WORK_DIRECTORY}\n${block('kubernetes', 'Install', 1)}`);
   fs.cpSync(`${engine.home}/holdfast-cluster/certs`, `${lab.home}/certs`, { recursive: true });
   for (const file of fs.readdirSync(`${lab.home}/certs`)) {
     fs.chmodSync(`${lab.home}/certs/${file}`, 0o644);
   }
   await lab.shell(`${WORK_DIRECTORY} && cp -R ~/certs .`);
-  const notes = await lab.follow('containers', 'Helm', 2);
-  await lab.follow('containers', 'Helm', 3);
-  const create = block('containers', 'Helm', 4);
+  const notes = await lab.follow('kubernetes', 'Install', 2);
+  await lab.follow('kubernetes', 'Install', 3);
+  const create = block('kubernetes', 'Install', 4);
   for (const line of create.trim().split('\n')) t.ok(notes.includes(line), 'the notes have it');
   const first = tokenIn(await lab.shell(create));
   await lab.shell(`cp root.token ~/kept; ${create.split('\n')[1]} || true; cmp root.token ~/kept`);
@@ -51,7 +50,7 @@ t.test('a few commands give five secured nodes and a first lock', { bail: true }
 t.test('lock and status work through a port-forward to a follower', async (t) => {
   const { leader } = JSON.parse(await lab.shell('holdfast status --json'));
   const follower = `holdfast-${leader % 5}`;
-  const script = block('containers', 'Reach the pods', 1).replace('holdfast-1', follower);
+  const script = block('kubernetes', 'Reach the pods', 1).replace('holdfast-1', follower);
   const output = await lab.shell(script);
   t.ok(tokenIn(output) > 0);
   t.match(output, /serving/);
@@ -68,7 +67,7 @@ t.test('a scrape with the settings of the PodMonitor gets the metrics', async (t
 
 t.test('a helm upgrade gives every pod a master key, and no lease is lost', async (t) => {
   const before = await ofPods(lab, '.metadata.uid');
-  const [values] = codeBlocks(readPage('docs/operations/containers.md')).filter(({ text }) =>
+  const [values] = codeBlocks(readPage('docs/operations/kubernetes.md')).filter(({ text }) =>
     text.startsWith('secrets:'),
   );
   fs.writeFileSync(`${lab.home}/key.yaml`, `${values?.text}  snapshot-entries: 2000000\n`);
@@ -110,14 +109,14 @@ t.test('another number of nodes is refused', async (t) => {
 t.test('a dead machine is replaced, and no lease is lost', async (t) => {
   await lab.shell('holdfast transfer 3');
   await killMachine(lab, await machineOf(lab, 'holdfast-2'));
-  await lab.follow(MAINTENANCE, 'Remove a dead machine', 1);
-  await lab.follow(MAINTENANCE, 'Replace a volume', 2);
+  await lab.follow('kubernetes', 'Remove a dead machine', 1);
+  await lab.follow('kubernetes', 'Replace a volume', 2);
   t.match(await untilHealthy(lab), '5 of 5 up');
   await observer.assertUnharmed(t);
 });
 
 t.test('a reinstall continues the cluster, and the backups stay', async (t) => {
-  await lab.follow(MAINTENANCE, 'Back up on a schedule', 1, 2, 3);
+  await lab.follow('kubernetes', 'Back up on a schedule', 1, 2, 3);
   const [id, token] = [await clusterId(), await takeToken(lab)];
   await lab.shell(`helm uninstall holdfast -n holdfast
     ${KUBECTL} wait --for=delete --timeout=5m pods -l app.kubernetes.io/name=holdfast`);
@@ -133,8 +132,8 @@ t.test('a reinstall continues the cluster, and the backups stay', async (t) => {
 
 t.test('a backup restores, and Helm can still change the pods', async (t) => {
   const [id, token] = [await clusterId(), await takeToken(lab)];
-  t.match(await lab.follow(MAINTENANCE, 'Back up on a schedule', 4), /no fault/);
-  await lab.follow(MAINTENANCE, 'Restore the volumes', 2, 3, 4);
+  t.match(await lab.follow('kubernetes', 'Back up on a schedule', 4), /no fault/);
+  await lab.follow('kubernetes', 'Restore the volumes', 2, 3, 4);
   await lab.shell('holdfast admin shorten-grace 0 --reason "the holders are stopped"');
   await lab.until(`[[ $(holdfast status) = *'5 of 5 up; serving;'* ]]`);
   t.not(await clusterId(), id);

@@ -1,12 +1,6 @@
 /** Changes the number of nodes of a cluster from the chart. */
 import t from 'tap';
-import {
-  createPrincipals,
-  installThree,
-  MAINTENANCE,
-  Observer,
-  untilHealthy,
-} from './kubernetes.js';
+import { createPrincipals, installThree, Observer, untilHealthy } from './kubernetes.js';
 import { Lab } from './lab.js';
 
 const UPGRADE = 'helm upgrade holdfast ./chart -n holdfast --reset-then-reuse-values';
@@ -17,9 +11,9 @@ t.test('the cluster grows to five nodes and shrinks to three', async (t) => {
   await createPrincipals(lab);
   const observer = await Observer.start(lab);
   await t.rejects(lab.shell(`${UPGRADE} --set nodes=5`), /has 3.*Change the number of nodes/);
-  await lab.follow(MAINTENANCE, 'From three to five', 1);
+  await lab.follow('kubernetes', 'From three to five', 1);
   t.match(await untilHealthy(lab), '5 of 5 up; serving; tolerates 2 more failures');
-  await lab.follow(MAINTENANCE, 'From five to three', 1);
+  await lab.follow('kubernetes', 'From five to three', 1);
   t.match(await untilHealthy(lab), '3 of 3 up; serving; tolerates 1 more failure');
   await observer.assertUnharmed(t);
 });

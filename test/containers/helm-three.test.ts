@@ -6,7 +6,6 @@ import {
   imagesOf,
   installThree,
   KUBECTL,
-  MAINTENANCE,
   machineOf,
   Observer,
   ofPods,
@@ -41,7 +40,7 @@ t.test('while a pod is down, helm upgrade is refused and roll_out waits for it',
     lab.shell('may_stop holdfast-2'),
     /No majority is known to serve without holdfast-2/,
   );
-  const change = block(MAINTENANCE, 'Change the pods', 1);
+  const change = block('kubernetes', 'Change the pods', 1);
   await t.rejects(lab.shell(`(ROLLOUT_TIMEOUT=20; ${change})`), /holdfast-0.*stays on hold/s);
   t.strictSame(await others(), before, 'the two others were not touched');
   await lab.shell(`kubectl uncordon ${machine}; roll_out`);
@@ -66,16 +65,16 @@ t.test('helm upgrade is refused while the followers cannot reach each other', as
 });
 
 t.test('a helm upgrade that sticks is rolled back', async (t) => {
-  await lab.follow('upgrading', 'Upgrade the pods', 1);
+  await lab.follow('kubernetes', 'Upgrade the pods', 1);
   const { version } = JSON.parse(await lab.shell('helm status holdfast -n holdfast -o json'));
-  const upgrade = block('upgrading', 'Roll out the new image', 1);
+  const upgrade = block('kubernetes', 'Roll out the new image', 1);
   // Without roll_out, as in a pipeline. The check's pod must not land on the machine that fails.
   const machine = await machineOf(lab, 'holdfast-1');
   await lab.shell(`kubectl cordon ${machine}`);
   const bare = upgrade.replace('roll_out ', '').replace(/holdfast verify.*/, '');
   await rollOutUntilStuck(lab, `${bare} kubectl uncordon ${machine}; sleep infinity`);
   t.strictSame(await imagesOf(lab), [OLD, NEW, NEW]);
-  const back = block('upgrading', 'Return to the old image', 1).replace('REVISION', version);
+  const back = block('kubernetes', 'Return to the old image', 1).replace('REVISION', version);
   await t.rejects(lab.shell(back.replace('roll_out ', '')), REFUSAL);
   await lab.shell(back);
   t.strictSame(await imagesOf(lab), [OLD, OLD, OLD]);
@@ -95,7 +94,7 @@ t.test('a wrong option does not reach a pod that was not replaced', async (t) =>
 t.test('a volume is repaired', async (t) => {
   const others = async () => (await ofPods(lab, '.metadata.uid')).slice(0, 2);
   const before = await others();
-  await lab.follow(MAINTENANCE, 'Repair a volume', 1);
+  await lab.follow('kubernetes', 'Repair a volume', 1);
   await untilHealthy(lab);
   t.strictSame(await others(), before);
   await observer.assertUnharmed(t);
@@ -103,10 +102,10 @@ t.test('a volume is repaired', async (t) => {
 
 t.test('a new image is rolled out with a limit on the level, and accepted', async (t) => {
   const config = () => lab.shell(`${KUBECTL} exec holdfast-0 -- holdfast serve --check`);
-  await lab.follow('upgrading', 'Upgrade the pods', 1);
-  await lab.follow('upgrading', 'Roll out the new image', 1);
+  await lab.follow('kubernetes', 'Upgrade the pods', 1);
+  await lab.follow('kubernetes', 'Roll out the new image', 1);
   t.match(await config(), /^feature-level-max +HOLDFAST_FEATURE_LEVEL_MAX/m);
-  await lab.follow('upgrading', 'Accept the new image', 1);
+  await lab.follow('kubernetes', 'Accept the new image', 1);
   t.notMatch(await config(), /^feature-level-max +HOLDFAST_FEATURE_LEVEL_MAX/m);
   t.strictSame(await imagesOf(lab), [NEW, NEW, NEW]);
   await observer.assertUnharmed(t);

@@ -10,9 +10,9 @@ import {
 } from './kubernetes.js';
 import { block, Lab, tokenIn } from './lab.js';
 
-const INSTALL = block('containers', 'Helm', 2).split('kubectl')[0]!.trim();
+const INSTALL = block('kubernetes', 'Install', 2).split('kubectl')[0]!.trim();
 const UPGRADE = 'helm upgrade holdfast ./chart -n holdfast --reset-then-reuse-values';
-const START_AGAIN = block('containers', 'Start again', 1);
+const START_AGAIN = block('kubernetes', 'Start again', 1);
 
 const lab = await Lab.kubernetes(t, 1);
 const claims = async () => (await lab.shell(`${KUBECTL} get pvc -o name`)).match(/data-/g)?.length;
@@ -22,7 +22,7 @@ const untilClaims = (count: number) =>
 t.test('five nodes do not fit, and the manual leads back', { bail: true }, async (t) => {
   await lab.shell('kubectl label node m1 topology.kubernetes.io/zone-');
   await createCertificates(lab);
-  await lab.follow('containers', 'Helm', 2, 3);
+  await lab.follow('kubernetes', 'Install', 2, 3);
   await lab.shell('source kubernetes.sh');
   await untilClaims(5);
   await t.rejects(lab.shell('ROLLOUT_TIMEOUT=3 holdfast init'), /A pod has no machine.*again/);
@@ -50,7 +50,7 @@ t.test('a misspelt storage class is named, and can be corrected', { bail: true }
 
 t.test('one value gives three nodes and a lock', { bail: true }, async (t) => {
   t.match(await lab.shell(`${INSTALL} --set trial=true`), 'it survives nothing');
-  t.ok(tokenIn(await lab.follow('containers', 'Helm', 4)) > 0);
+  t.ok(tokenIn(await lab.follow('kubernetes', 'Install', 4)) > 0);
   t.strictSame(await ofPods(lab, '.spec.nodeName'), ['m1', 'm1', 'm1']);
   await createPrincipals(lab);
   t.match(await untilHealthy(lab), '3 of 3 up');

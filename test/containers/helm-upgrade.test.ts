@@ -28,18 +28,18 @@ t.test('the released chart creates the cluster', { bail: true }, async (t) => {
 });
 
 t.test('an upgrade with roll_out is rolled back, and no lease is lost', async (t) => {
-  await lab.follow('upgrading', 'Upgrade the pods', 1);
-  await lab.follow('upgrading', 'Roll out the new image', 1);
+  await lab.follow('kubernetes', 'Upgrade the pods', 1);
+  await lab.follow('kubernetes', 'Roll out the new image', 1);
   t.strictSame(await imagesOf(lab), [NEW, NEW, NEW]);
-  await lab.shell(block('upgrading', 'Return to the old image', 1).replace('REVISION', '1'));
+  await lab.shell(block('kubernetes', 'Return to the old image', 1).replace('REVISION', '1'));
   t.strictSame(await imagesOf(lab), [OLD, OLD, OLD]);
   await observer.assertUnharmed(t);
 });
 
 t.test("a pipeline's upgrade with --reuse-values loses no lease and no value", async (t) => {
   const token = await takeToken(lab);
-  await lab.follow('upgrading', 'Upgrade the pods', 1);
-  const upgrade = block('upgrading', 'Roll out the new image', 1)
+  await lab.follow('kubernetes', 'Upgrade the pods', 1);
+  const upgrade = block('kubernetes', 'Roll out the new image', 1)
     .replace('roll_out ', '')
     .replace('--reset-then-reuse-values', '--reuse-values')
     .replace('holdfast verify', 'wait_for_rollout && holdfast verify');
@@ -53,7 +53,7 @@ t.test("a pipeline's upgrade with --reuse-values loses no lease and no value", a
 });
 
 t.test('the upgrade is accepted', async (t) => {
-  await lab.follow('upgrading', 'Accept the new image', 1);
+  await lab.follow('kubernetes', 'Accept the new image', 1);
   const variables = await ofPods(lab, '.spec.containers[0].env[*].name');
   t.ok(variables.includes('HOLDFAST_LOG_LEVEL'));
   t.notOk(variables.includes('HOLDFAST_FEATURE_LEVEL_MAX'));

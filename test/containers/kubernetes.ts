@@ -2,7 +2,6 @@
 import type { Test } from 'tap';
 import { block, type Lab, tokenIn } from './lab.js';
 
-export const MAINTENANCE = 'maintenance-kubernetes';
 export const KUBECTL = 'kubectl -n holdfast';
 
 /** A client that holds a lease of 10 s, and keeps taking another lock. */
@@ -107,7 +106,7 @@ export async function rollOutUntilStuck(lab: Lab, script: string): Promise<void>
  */
 export async function drainAll(lab: Lab): Promise<void> {
   const [first = '', ...others] = await ofPods(lab, '.spec.nodeName');
-  await lab.shell(block(MAINTENANCE, 'Drain a machine', 1).replace('MACHINE', first));
+  await lab.shell(block('kubernetes', 'Drain a machine', 1).replace('MACHINE', first));
   await lab.shell(`kubectl uncordon ${first}`);
   for (const machine of others) {
     const flags = '--ignore-daemonsets --delete-emptydir-data --timeout=10m';
@@ -126,12 +125,12 @@ export function runCronJob(lab: Lab, namespace: string, name: string): Promise<s
 /** Creates the working directory, and the certificates of five nodes. */
 export async function createCertificates(lab: Lab): Promise<void> {
   await lab.shell(`mkdir -m 700 ~/holdfast-cluster && cd ~/holdfast-cluster
-  ${block('containers', 'Helm', 1).replace(/^docker run .* holdfast:local/, 'holdfast')}`);
+  ${block('kubernetes', 'Install', 1).replace(/^docker run .* holdfast:local/, 'holdfast')}`);
 }
 
 /** Installs the chart with three nodes, and creates the cluster. */
 export async function installThree(lab: Lab): Promise<void> {
   await createCertificates(lab);
-  await lab.shell(block('containers', 'Helm', 2).replace('--set ', '--set nodes=3 --set '));
-  await lab.follow('containers', 'Helm', 3, 4);
+  await lab.shell(block('kubernetes', 'Install', 2).replace('--set ', '--set nodes=3 --set '));
+  await lab.follow('kubernetes', 'Install', 3, 4);
 }

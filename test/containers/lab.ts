@@ -1,6 +1,9 @@
 /**
  * A lab has a real container engine or a real Kubernetes, and an operator's shell in which a test
  * runs the manual's blocks. The scripts in lab/ keep it apart from this machine and its network.
+ *
+ * The engine is podman, under Docker's client and Compose. Kubernetes has up to seven kubelets in
+ * namespaces of one machine, with containerd, cgroups of version 1, kube-proxy and local volumes.
  */
 import { spawn } from 'node:child_process';
 import fs from 'node:fs';

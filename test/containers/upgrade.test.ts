@@ -22,7 +22,7 @@ const released = (page: string, heading: string, number: number) =>
 
 const lab = await Lab.kubernetes(t, 4);
 let observer: Observer;
-const ROLL_OUT = block('upgrading', 'Without a Helm release', 1);
+const ROLL_OUT = block('kubernetes', 'Upgrade rendered', 1);
 
 t.test('the cluster is created', { bail: true }, async (t) => {
   const archive = ['archive', '-o', `${lab.home}/files.tar`, `${RELEASE_COMMIT}:docs/deploy`];
@@ -39,13 +39,13 @@ t.test('the cluster is created', { bail: true }, async (t) => {
 });
 
 t.test('an upgrade that sticks is taken back, and no lease is lost', async (t) => {
-  await lab.follow('upgrading', 'Upgrade the pods', 1);
+  await lab.follow('kubernetes', 'Upgrade the pods', 1);
   t.equal(await lab.shell('echo -n $level'), '12');
   await lab.shell('may_stop holdfast-0');
   t.match(await lab.shell('readiness_of holdfast-0'), /^\{"ready":true/);
   await rollOutUntilStuck(lab, ROLL_OUT);
   t.strictSame(await imagesOf(lab), [OLD, NEW, NEW]);
-  await lab.follow('upgrading', 'Without a Helm release', 2);
+  await lab.follow('kubernetes', 'Upgrade rendered', 2);
   t.strictSame(await imagesOf(lab), [OLD, OLD, OLD]);
   await observer.assertUnharmed(t);
   await setNewImage(lab, await machineOf(lab, 'holdfast-1'), true);
@@ -57,7 +57,7 @@ t.test('the next attempt succeeds and is accepted, and no lease is lost', async 
   await lab.shell(ROLL_OUT);
   t.strictSame(await imagesOf(lab), [NEW, NEW, NEW]);
   t.ok((await limits()).includes('HOLDFAST_FEATURE_LEVEL_MAX'));
-  await lab.follow('upgrading', 'Without a Helm release', 3);
+  await lab.follow('kubernetes', 'Upgrade rendered', 3);
   t.notOk((await limits()).includes('HOLDFAST_FEATURE_LEVEL_MAX'));
   t.ok((await takeToken(lab)) > token);
   await observer.assertUnharmed(t);

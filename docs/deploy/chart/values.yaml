@@ -1,4 +1,4 @@
-# The values of the chart. docs/operations/containers.md has the steps.
+# The values of the chart. docs/operations/kubernetes.md has the steps.
 
 # The name of the image in your registry, with its tag or digest. This value is required.
 image: ""
@@ -7,7 +7,7 @@ imagePullSecrets: []
 # 3 nodes tolerate one failure, and 5 tolerate two. Each needs a machine of its own.
 nodes: 5
 # The chart refuses to change `nodes` unless this has the new number too. Set it only in the steps
-# of "Change the number of nodes" in docs/operations/maintenance-kubernetes.md.
+# of "Change the number of nodes" in docs/operations/kubernetes.md.
 resizeTo: 0
 # Three nodes that may share one machine, and request little of it. This survives nothing.
 trial: false

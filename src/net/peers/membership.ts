@@ -39,7 +39,7 @@ export interface Membership {
   clusterFeatureLevel: number;
 }
 
-const OLD_CLUSTER_ADVICE = 'read docs/operations/older-versions.md before you upgrade it';
+const OLD_CLUSTER_ADVICE = 'read docs/operations/upgrading.md before you upgrade it';
 
 function refusal(verdict: PeerVerdict, text: string): PeerHelloReply {
   return { verdict, text };

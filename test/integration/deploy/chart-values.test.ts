@@ -11,7 +11,7 @@ import { CHART, helm, objectsOf, podsOf, render, SWITCHES } from './helm.js';
 
 const NAME = 'app.kubernetes.io/name';
 const REQUIRED = 'requiredDuringSchedulingIgnoredDuringExecution';
-const COMPANY = codeBlocks(readPage('docs/operations/containers.md')).find(({ text }) =>
+const COMPANY = codeBlocks(readPage('docs/operations/kubernetes.md')).find(({ text }) =>
   text.includes('serviceAccountName'),
 )!.text;
 const usual = render(...SWITCHES);

@@ -1,4 +1,4 @@
-/** Follows docs/operations/maintenance.md on the cluster of deploying.md, while a lease is held. */
+/** Follows the maintenance tasks of docs/operations/deploying.md while a lease is held. */
 import { X509Certificate } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
@@ -7,7 +7,7 @@ import { waitFor } from '../../cluster/harness/wait-for.js';
 import { blocksOf, Site } from './site.js';
 import * as systemd from './systemd.js';
 
-const PAGE = 'maintenance.md';
+const PAGE = 'deploying.md';
 const PATIENCE_MS = 120_000;
 
 const site = await Site.open(t, [...systemd.NODES, 'holdfast-4']);

@@ -8,7 +8,7 @@ const site = await Site.open(t, NODES);
 const { operator, servers } = site;
 await deploy(site);
 for (const step of ['5. ', 'A proxy']) await follow(site, 'deploying.md', step);
-await follow(site, 'maintenance.md', 'Rolling restart');
+await follow(site, 'deploying.md', 'Rolling restart');
 
 /** A lock, a wait, a caller that hangs up, an event stream and a WebSocket. */
 async function useProxy(t: Test, proxy: Job, name: string): Promise<void> {

@@ -51,7 +51,7 @@ t.test('a node that waits for its bootstrap has started, and serves in its sandb
     printf '#!/bin/sh\\n[ "$1" != root ] || echo /usr/local/lib/node_modules' > npm
     chmod 755 ssh npm; touch ~/holdfast.tgz`);
   await follow('deploying.md', '2. ');
-  await follow('maintenance.md', 'Copy the scripts');
+  await follow('deploying.md', 'Copy the scripts');
   await shell("sed -i 's/,holdfast-[23]:7401//g' holdfast-client.env");
   await follow('deploying.md', '3. ');
   const [state, status] = await show('holdfast', 'ActiveState', 'StatusText');
@@ -81,7 +81,7 @@ t.test('a wrong configuration fails the start, and is not retried', async (t) =>
 });
 
 t.test('the timer takes a backup', async (t) => {
-  await follow('maintenance.md', 'Prepare a machine');
+  await follow('deploying.md', 'Prepare a machine');
   t.match(await follow('backup.md', 'Schedule backups'), /no fault/);
   const first = (await machine.run('readlink /var/lib/holdfast-backup/latest')).trim();
   await dropIn('holdfast-backup.timer', 'soon', '[Timer]\\nOnActiveSec=1\\nAccuracySec=1');
@@ -96,7 +96,7 @@ t.test('a service under a lock gets one SIGTERM, and holds the lock while it dra
   await machine.run(`cat > /usr/local/bin/worker <<'END'\n${WORKER}\nEND
     chmod 755 /usr/local/bin/worker`);
   await dropIn('worker.service', 'state', '[Service]\\nStateDirectory=worker');
-  await follow('systemd.md', 'Run a service');
+  await follow('deploying.md', 'Run a service');
   for (const mode of ['as shipped', 'control-group']) {
     if (mode !== 'as shipped')
       await dropIn('worker.service', 'kill', `[Service]\\nKillMode=${mode}`);

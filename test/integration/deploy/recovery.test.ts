@@ -34,7 +34,7 @@ async function startRestored(t: Test): Promise<void> {
 }
 
 t.test('the backup unit takes a backup, and keeps the newest 48', async (t) => {
-  await follow('maintenance.md', 'Prepare a machine');
+  await follow('deploying.md', 'Prepare a machine');
   await ops.run(`install -d -o holdfast ${BACKUPS}/{,by-hand,20200101T0000{10..59}Z}`);
   t.match(await follow('backup.md', 'Schedule backups'), /1 lease,.*no fault/s);
   await checkUnits(t, 'holdfast-backup');
@@ -52,7 +52,7 @@ t.test('a backup that fails deletes nothing', async (t) => {
 });
 
 t.test('the canary has the verbs that it needs', async (t) => {
-  const output = await follow('maintenance.md', 'Run the canary');
+  const output = await follow('deploying.md', 'Run the canary');
   await checkUnits(t, 'holdfast-canary');
   t.notMatch(output, /FORBIDDEN|UNAUTHENTICATED/);
   // Whether the record is complete also depends on the machine's speed.

@@ -56,7 +56,7 @@ async function deployRelease(): Promise<void> {
     holdfast auth role grant counter lock
     holdfast auth principal add counter --role counter
     holdfast auth token create counter > counter.token`);
-  await follow('maintenance.md', 'Prepare a machine');
+  await follow('deploying.md', 'Prepare a machine');
   await follow('backup.md', 'Schedule backups');
 }
 
@@ -114,18 +114,18 @@ t.test('an upgrade from the last release covers both shards', async (t) => {
   };
   const before = await levels();
   fs.writeFileSync(local('holdfast-new.tgz'), systemd.PACKAGE);
-  await follow('upgrading.md', 'Prepare\n');
+  await follow('deploying.md', 'Prepare\n');
   t.match(await site.shell('ls backups/before-upgrade-*'), /main\ns1\n/);
-  await follow('upgrading.md', 'Upgrade the scheduled jobs');
-  await follow('upgrading.md', 'Install the new version');
+  await follow('deploying.md', 'Upgrade the scheduled jobs');
+  await follow('deploying.md', 'Install the new version');
   t.equal(await countReleasedNodes(), 0);
   t.strictSame(await levels(), before, 'the way back is open');
-  await follow('upgrading.md', 'Go back');
+  await follow('deploying.md', 'Go back');
   t.equal(await countReleasedNodes(), 6);
   await checkCounting(t);
-  await follow('upgrading.md', 'Prepare\n');
+  await follow('deploying.md', 'Prepare\n');
   await site.shell('bash upgrade.sh install holdfast-1 holdfast-2 holdfast-3');
-  await follow('upgrading.md', 'Accept the upgrade');
+  await follow('deploying.md', 'Accept the upgrade');
   const isRaised = async () => (await levels()).every((level) => level === FEATURE_LEVEL_MAX);
   await waitFor('the new level', isRaised, PATIENCE_MS);
   await site.shell('holdfast shard sync');
@@ -216,9 +216,9 @@ t.test('the repair runbook touches only the damaged shard', async (t) => {
 
 t.test('a rolling restart and new certificates reach the nodes of both shards', async (t) => {
   await site.shell("echo 'history-mib: 64' >> holdfast-s1.yaml");
-  t.match(await follow('maintenance.md', 'Rolling restart'), /done: all members are healthy/);
+  t.match(await follow('deploying.md', 'Rolling restart'), /done: all members are healthy/);
   t.equal(await onNodes('grep -c ^history-mib /etc/holdfast/holdfast-s1.yaml'), '1\n1\n1\n');
-  const [renew = '', show = ''] = blocksOf('maintenance.md', 'Renew certificates');
+  const [renew = '', show = ''] = blocksOf('deploying.md', 'Renew certificates');
   await systemd.runBlock(site, renew);
   const serials = await site.shell(
     'for n in 1 2 3 1 2 3; do openssl x509 -noout -serial -in certs/node-$n.crt; done',
@@ -230,7 +230,7 @@ t.test('a rolling restart and new certificates reach the nodes of both shards', 
 });
 
 t.test('a new disk gets the nodes of both shards back', async (t) => {
-  const [stop = '', join = ''] = blocksOf('maintenance.md', 'Replace a disk');
+  const [stop = '', join = ''] = blocksOf('deploying.md', 'Replace a disk');
   await systemd.runBlock(site, stop);
   await systemd.serverNamed(site, 'holdfast-3').run('rm -r /var/lib/holdfast');
   t.match(await systemd.runBlock(site, join), /holdfast-3:7401.*holdfast-3:7411/s);
@@ -239,19 +239,19 @@ t.test('a new disk gets the nodes of both shards back', async (t) => {
 });
 
 t.test('a new machine takes the place of an old one in both shards', async (t) => {
-  const [install = '', join = ''] = blocksOf('maintenance.md', 'Start the new node');
+  const [install = '', join = ''] = blocksOf('deploying.md', 'Start the new node');
   await systemd.runBlock(site, install);
   await systemd.runBlock(site, join.replace('$(shards_on holdfast-4)', 'main'));
-  await t.rejects(follow('maintenance.md', 'Retire'), /holdfast-3 is still a member of: s1/);
+  await t.rejects(follow('deploying.md', 'Retire'), /holdfast-3 is still a member of: s1/);
   await site.shell('ssh holdfast-3 sudo systemctl stop holdfast holdfast-s1');
   await t.rejects(
     site.shell('holdfast status --require-healthy'),
     /shard s1.*node 3 at holdfast-3:7411 is missing/s,
   );
   await systemd.runBlock(site, join);
-  await follow('maintenance.md', 'Retire');
+  await follow('deploying.md', 'Retire');
   t.equal(await site.shell('ssh holdfast-3 ls /var/lib/holdfast'), '');
-  await follow('maintenance.md', 'Update the addresses');
+  await follow('deploying.md', 'Update the addresses');
   const members = await site.shell('. ./shards.sh; members');
   const hosts = ['holdfast-1', 'holdfast-2', 'holdfast-4'];
   const wanted = (shard: string, port: number) => hosts.map((host) => `${shard} ${host} ${port}`);

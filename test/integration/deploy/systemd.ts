@@ -79,7 +79,7 @@ export async function fetchPackage(site: Site): Promise<void> {
   await site.shell('cd');
 }
 
-/** Follows steps 1 to 4 of deploying.md, and copies the scripts of maintenance.md. */
+/** Follows steps 1 to 4 of deploying.md, and copies the scripts for maintenance. */
 export async function deploy(site: Site): Promise<void> {
   await installSystemd(site);
   await fetchPackage(site);
@@ -87,7 +87,7 @@ export async function deploy(site: Site): Promise<void> {
   // A busy machine then causes no election in the middle of a step.
   await site.shell("echo 'election-timeout-ms: 2000' | tee -a holdfast.yaml nodes/*/holdfast.yaml");
   for (const step of ['3. ', '4. ']) await follow(site, 'deploying.md', step);
-  await follow(site, 'maintenance.md', 'Copy the scripts');
+  await follow(site, 'deploying.md', 'Copy the scripts');
   await untilReady(site);
 }
 

@@ -1,5 +1,5 @@
 /**
- * Pastes the upgrade of upgrading.md on a cluster that the manual of the last release has set up,
+ * Pastes the upgrade of deploying.md on a cluster that the manual of the last release has set up,
  * while the release's own `holdfast lock` holds a lock.
  */
 import fs from 'node:fs';
@@ -32,8 +32,8 @@ class Upgrade {
     await this.holder.until('the lock', () => /token \d+\n/.test(this.holder.output));
   }
 
-  follow(heading: string): Promise<string> {
-    return systemd.follow(this.site, 'upgrading.md', heading);
+  follow(heading: string, page = 'deploying.md'): Promise<string> {
+    return systemd.follow(this.site, page, heading);
   }
 
   onNodes(command: string): Promise<string> {
@@ -123,7 +123,7 @@ async function failSteps(t: Test, upgrade: Upgrade): Promise<void> {
 /** The level has risen, so the previous package does not start, and the manual's rescue helps. */
 async function tryToUndo(t: Test, upgrade: Upgrade): Promise<void> {
   const down = /on holdfast-1 did not start.*Not touched: holdfast-2 holdfast-3\n/s;
-  await t.rejects(upgrade.follow('At the same level'), down);
+  await t.rejects(upgrade.follow('At the same level', 'upgrading.md'), down);
   await upgrade.site.shell('bash upgrade.sh rescue holdfast-1');
   await waitFor('a healthy cluster', () => upgrade.nodes(), 120_000);
   await upgrade.check(t, 'new');

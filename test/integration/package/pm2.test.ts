@@ -1,4 +1,4 @@
-/** `holdfast lock` under the real PM2, with the flags of docs/operations/systemd.md. */
+/** `holdfast lock` under the real PM2, with the flags of docs/operations/deploying.md. */
 import fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -42,7 +42,7 @@ t.test('PM2 runs a job, restarts it after its end, and stops it', async (t) => {
   fs.writeFileSync(at('worker'), WORKER, { mode: 0o755 });
   fs.writeFileSync(at('log'), '');
   const lines = (): string[] => fs.readFileSync(at('log'), 'utf8').split('\n').slice(0, -1);
-  const [start = 'false'] = /^pm2 start .*/m.exec(readPage('docs/operations/systemd.md')) ?? [];
+  const [start = 'false'] = /^pm2 start .*/m.exec(readPage('docs/operations/deploying.md')) ?? [];
   try {
     await shell(start);
     await waitFor('the job', () => lines().length === 1 || null, PATIENCE_MS);

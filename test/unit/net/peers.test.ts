@@ -349,7 +349,7 @@ t.test('a peer below the floor needs the operator, and so does such a backup', a
   nodes[0]!.join(members, { onNote });
   nodes[1]!.join(members, { featureLevel: FLOOR - 1, onNote });
   await waitFor('a warning of each end', () => warnings.length === 2);
-  for (const text of warnings) t.match(text, /older-versions.md before you upgrade it/);
+  for (const text of warnings) t.match(text, /upgrading.md before you upgrade it/);
   const judge = (featureLevel: number) =>
     nodes[0]!.links!.judge({ ...helloFields(0), featureLevel }, true).text;
   t.equal(judge(FLOOR), '');

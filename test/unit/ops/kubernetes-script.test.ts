@@ -174,7 +174,7 @@ t.test('a claim counts as unused only on evidence', async (t) => {
 });
 
 t.test('a new start deletes claims only where it has checked them', async (t) => {
-  const { text } = codeBlocks(readPage('docs/operations/containers.md')).find((each) =>
+  const { text } = codeBlocks(readPage('docs/operations/kubernetes.md')).find((each) =>
     /start_again|unused_claims/.test(each.text),
   )!;
   const start = (set: string, before = '') =>
@@ -192,7 +192,7 @@ t.test('a new start deletes claims only where it has checked them', async (t) =>
 
 t.test('no procedure checks in one namespace and acts in another', async (t) => {
   const functions = /\b(may_stop|hold_rollout|allow_joining|detach_pods|admit_pod)\b| delete /;
-  for (const page of ['containers', 'maintenance-kubernetes', 'upgrading']) {
+  for (const page of ['containers', 'kubernetes', 'upgrading']) {
     for (const { text } of codeBlocks(readPage(`docs/operations/${page}.md`))) {
       // roll_out refuses another namespace.
       if (functions.test(text)) t.notMatch(text.replace(/roll_out .*/g, ''), '-n holdfast', page);

@@ -105,10 +105,7 @@ t.test('an upgrade is not prepared while a shard is below the floor', async (t) 
     ssh: 'echo ssh',
   };
   const end = runScript(deployment(t), 'bash upgrade.sh prepare', programs);
-  const stderr = new RegExp(
-    `need level ${FEATURE_LEVEL_FLOOR}.*older-versions.md.*No node was`,
-    's',
-  );
+  const stderr = new RegExp(`need level ${FEATURE_LEVEL_FLOOR}.*upgrading.md.*No node was`, 's');
   matchExactly(t, end, { status: 1, stdout: '', stderr });
 });
 
@@ -147,7 +144,7 @@ t.test('a restore puts each directory where its node looks for it', async (t) =>
 t.test('retiring a machine deletes only the data directory of its node', async (t) => {
   const directory = deployment(t);
   const at = (...names: string[]): string => path.join(directory, ...names);
-  const retire = () => runScript(directory, blocksOf('maintenance.md', 'Retire').join(''), MOCKS);
+  const retire = () => runScript(directory, blocksOf('deploying.md', 'Retire').join(''), MOCKS);
   await makeDataDirectory(at(PLACE, '3'), 1);
   matchExactly(t, retire(), { status: 1, stderr: /belongs to node 1\nNothing .* was changed/ });
   fs.renameSync(at(PLACE, '3'), at(PLACE, '1'));
@@ -166,7 +163,7 @@ t.test('retiring a machine deletes the directory that a link leads to', async (t
   await makeDataDirectory(at('disk'), 3);
   fs.mkdirSync(at(PLACE), { recursive: true });
   fs.symlinkSync(at('disk'), at(PLACE, '3'));
-  t.equal(runScript(directory, blocksOf('maintenance.md', 'Retire').join(''), MOCKS).status, 0);
+  t.equal(runScript(directory, blocksOf('deploying.md', 'Retire').join(''), MOCKS).status, 0);
   t.equal(fs.existsSync(at('disk')), false);
 });
 

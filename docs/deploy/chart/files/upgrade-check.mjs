@@ -10,7 +10,7 @@ const STEADY_MS = 25_000;
 // A DNS cache may keep the old address of a pod for 30 s.
 const PATIENCE_MS = 35_000;
 const NODES_MAX = 5;
-const PAGE = 'docs/operations/maintenance-kubernetes.md';
+const PAGE = 'docs/operations/kubernetes.md';
 
 const nodes = Number(process.env.NODES);
 const ids = Array.from({ length: nodes }, (_, at) => at + 1);

@@ -1,12 +1,12 @@
 {{/* Refuses what the schema cannot see, or could not explain. */}}
 
 {{- define "holdfast.startAgain" -}}
-If `holdfast init` has never run here, delete the unused claims as in "Start again before init" of docs/operations/containers.md.
+If `holdfast init` has never run here, delete the unused claims as in "Start again before init" of docs/operations/kubernetes.md.
 {{- end }}
 
 {{- define "holdfast.checkValues" -}}
 {{- if not .Values.image }}
-{{- fail "image is required. Build the image, push it to your registry, and set image=NAME:TAG. See docs/operations/containers.md." }}
+{{- fail "image is required. Build the image, push it to your registry, and set image=NAME:TAG. See docs/operations/kubernetes.md." }}
 {{- end }}
 {{- $variables := list "CONFIG" "CHECK" "NODE_ID" "DATA" "PEERS" "CLIENTS" "BOOTSTRAP" "JOIN" "TLS_CERT" "TLS_KEY" "TLS_CA" "AUTH_REQUIRED" "INSECURE" "TLS_REQUIRED" "ZONE" "MEMORY_MAX" "UNTIL_STDIN_ENDS" }}
 {{- range .Values.env }}
@@ -63,7 +63,7 @@ volumes are left, so they are counted.
 {{- if and $isOther .Values.trial }}
 {{- fail (printf `trial gives 3 nodes, but the cluster in this namespace has %d. %s` $present (include "holdfast.startAgain" .)) }}
 {{- else if and $isOther (ne $wanted (int .Values.resizeTo)) }}
-{{- fail (printf `nodes is %d, but the cluster in this namespace has %d. Set nodes=%d, or follow "Change the number of nodes" in docs/operations/maintenance-kubernetes.md. %s` $wanted $present $present (include "holdfast.startAgain" .)) }}
+{{- fail (printf `nodes is %d, but the cluster in this namespace has %d. Set nodes=%d, or follow "Change the number of nodes" in docs/operations/kubernetes.md. %s` $wanted $present $present (include "holdfast.startAgain" .)) }}
 {{- end }}
 {{- end }}
 
@@ -87,7 +87,7 @@ volumes are left, so they are counted.
 {{- if ne $class $storage.className }}
 {{- fail (printf `storage.className is %q, but Kubernetes cannot change it from %q. %s` $storage.className $class $again) }}
 {{- else if ne (include "holdfast.bytes" $size) (include "holdfast.bytes" $storage.size) }}
-{{- fail (printf `storage.size is %s, but Kubernetes cannot change it from %s. See "Enlarge a volume" in docs/operations/maintenance-kubernetes.md. %s` $storage.size $size $again) }}
+{{- fail (printf `storage.size is %s, but Kubernetes cannot change it from %s. See "Enlarge a volume" in docs/operations/kubernetes.md. %s` $storage.size $size $again) }}
 {{- end }}
 {{- end }}
 {{- range (lookup "v1" "PersistentVolumeClaim" .Release.Namespace "").items }}
