@@ -131,6 +131,9 @@ export class Client extends Namespace implements AsyncDisposable {
    * Opens a session of its own: for leases that shall live and end together, or to signal liveness.
    * Rejects BAD_REQUEST `ttl_ms`, LIMIT, OVERLOADED, NO_QUORUM, UNKNOWN_OUTCOME, DEADLINE_PASSED.
    *
+   * With shards, its first part is in the home shard. For a session that depends on one shard only,
+   * call `client.shard(name).openSession()`.
+   *
    * @example
    * const session = await client.openSession({ ttlMs: 15_000 });
    * const lease = await client.acquire('shards/7', { session });
@@ -144,6 +147,9 @@ export class Client extends Namespace implements AsyncDisposable {
    * a new id, and each lease a new token; the other process loses them, and its waits end. Rejects
    * SESSION_EXPIRED, FORBIDDEN for a wrong secret, and as openSession does. It takes the leases in
    * all shards, unless `credentials` is an element of `session.parts`.
+   *
+   * The old process must not close the session meanwhile, because that frees the parts that are not
+   * taken yet. If the shard of a part is down, this rejects NO_QUORUM and changes nothing.
    *
    * @example
    * const { session, leases } = await client.takeOverSession({ id, secret });
@@ -190,6 +196,8 @@ export class Client extends Namespace implements AsyncDisposable {
    * `deadlineMs`; BAD_REQUEST. Each shard has its own stream: use shard(), or it
    * throws CROSS_SHARD, also when a shard is added later.
    *
+   * Order events by their revision, because `wallTimeMs` can step back.
+   *
    * @example for await (const page of client.audit({ checkpoint })) {
    *   await deliver(page.events);
    *   await store(page.checkpoint); }
@@ -229,6 +237,10 @@ export class Client extends Namespace implements AsyncDisposable {
    *
    * What the cluster did not confirm in time ends by its TTL and is counted in releaseFailures.
    * Idempotent. Rejects only BAD_REQUEST, and is then still open.
+   *
+   * It settles within `drainTimeoutMs` plus its deadline. During the drain, reads, watches,
+   * releases and reentrant acquires still work. A second call waits for the first, and can still
+   * give `releaseAll`.
    */
   close(options: CloseOptions | number = {}): Promise<void> {
     return checked(() =>

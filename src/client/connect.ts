@@ -38,8 +38,8 @@ export interface ConnectOptions extends Credentials {
    */
   readonly endpoints: readonly string[] | string;
   /**
-   * Reject nodes of any other cluster. With shards, the id of any of them. Default: the cluster of
-   * the first node that answers.
+   * Reject nodes of any other cluster: 32 hexadecimal digits, as in `client.clusterId`. With
+   * shards, the id of any of them. Default: the cluster of the first node that answers.
    */
   readonly clusterId?: string;
   /**
@@ -62,6 +62,10 @@ export interface ConnectOptions extends Credentials {
   /**
    * An OpenTelemetry provider that records a span for each request. Default: the global provider if
    * OTEL_EXPORTER_OTLP_ENDPOINT or OTEL_TRACES_EXPORTER enables traces, otherwise none.
+   *
+   * Spans have names such as `client acquire`, and the attributes `holdfast.operation`, `.lock`,
+   * `.code`, `.node`, `.replay`, `.refusals` and `.outcome`. Background requests start their own
+   * traces, and watches have none.
    */
   readonly tracerProvider?: TracerProvider;
   /** Is told of each acquire, release, loss and renewal, for metrics. Its errors are ignored. */

@@ -79,6 +79,9 @@ export class Namespace {
    * Acquires up to 64 locks at once, all or none: one lease with one token. A repeated name counts
    * once. Rejects as acquire does; LOCK_BUSY has the busy lock in `details.name`.
    *
+   * The names must be in one shard, and have at most 30,000 bytes in all. A set cannot be a
+   * semaphore.
+   *
    * @example
    * await using both = await client.acquireAll(['accounts/7', 'accounts/3']);
    */
@@ -166,6 +169,10 @@ export class Namespace {
    * all. When one cannot be had or is lost meanwhile, the others are given back and its error is
    * thrown.
    *
+   * Each lock has its own lease and token. The locks that it gives back were not used, so neither
+   * their minimum hold nor their lock delay applies. It rejects DEADLOCK only if the cycle runs
+   * through other locks of its owner.
+   *
    * @example
    * await using both = await client.acquireInOrder(['accounts/7', 'accounts/3'], {});
    */
@@ -176,7 +183,8 @@ export class Namespace {
   /**
    * Takes over the lease that `lease.detach()` has left, with a new token. A ticket works once.
    * Rejects STALE_TICKET if it was used or its lease has ended, and BAD_REQUEST if it is malformed.
-   * After UNKNOWN_OUTCOME it may be used up, and its lease then expires.
+   * A wrong secret gives FORBIDDEN. After UNKNOWN_OUTCOME it may be used up, and its lease then
+   * expires.
    *
    * A stale ticket does not mean that the work is done. See "Passing a lock on" in Patterns.
    */
@@ -216,6 +224,9 @@ export class Namespace {
    * Follows one lock: every event once, in order, over lost connections and changes of leader.
    * Throws COMPACTED when what comes next is no longer kept, unless `recovers`; BAD_REQUEST.
    *
+   * It has a connection of its own, and throws LIMIT `connections` if no node has room for that. To
+   * resume in another process, pass the `revision` of a `progress` item plus 1 as `fromRevision`.
+   *
    * @example
    * for await (const item of client.watch('reports/daily')) console.log(item.type);
    */
@@ -226,6 +237,9 @@ export class Namespace {
 
   /**
    * Follows every lock whose name starts with `prefix`; see watch().
+   *
+   * Over several shards, the snapshot is complete at the first `progress` item. While one shard is
+   * down, the watch delivers the events of the others, but no `progress` items.
    *
    * @example
    * for await (const item of client.watchPrefix('shards/', { snapshot: true, recovers: true })) {

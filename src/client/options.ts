@@ -28,7 +28,11 @@ import { checkCombination, checkMode, checkSet, type KeptOptions } from './lease
 import type { LockMode } from './row-views.js';
 import type { Session } from './session/session.js';
 
-/** How to acquire one lock. Times are in ms. */
+/**
+ * How to acquire one lock. Times are in ms. An unknown option or a bad value fails with BAD_REQUEST
+ * before anything is sent. The ranges of `ttlMs` and `waitMs` are the defaults of the cluster's
+ * settings.
+ */
 export interface AcquireOptions {
   /** TTL of the lease, 1,000 … 86,400,000 unless a policy says otherwise; default 30,000. */
   readonly ttlMs?: number;
@@ -47,11 +51,20 @@ export interface AcquireOptions {
    */
   readonly session?: Session | null;
   /**
-   * A request id, 1 … 64 bytes, for retrying after a crash: acquires with the same id have one
-   * effect. Only with `session: null`; otherwise the client chooses.
+   * A request id, 1 … 64 bytes, to learn the outcome of an attempt after a crash. Only with
+   * `session: null`; otherwise the client chooses.
+   * - Never give two workers the same id. Both would get the same lease and token.
+   * - A repeat gets STALE_LEASE if the lease has ended by then.
+   * - Repeat it in another process only after the first client has exited or closed, because that
+   *   client may still release the lease.
+   * - The wait is a single request, which never joins the queue again.
    */
   readonly requestId?: string;
-  /** Cluster time after which a first arrival has no effect. Only with `session: null`. */
+  /**
+   * Cluster time after which a first arrival has no effect, at most an hour ahead. Only with
+   * `session: null`. The wait never joins the queue again. With shards, choose one with
+   * `client.shard(name)`, and retry at that shard even if the lock has moved.
+   */
   readonly notAfterMs?: number;
   /** Refuse with CONFLICT if the lock was granted or ended after this revision. Tries once. */
   readonly expectedRevision?: number;
@@ -66,21 +79,34 @@ export interface AcquireOptions {
    * the enclosing withLock or withOwner, if any. null: none.
    */
   readonly owner?: string | null;
-  /** How long the lock stays unavailable after this lease ends while its work may be under way. */
+  /**
+   * How long the lock stays unavailable after this lease ends while its work may be under way, at
+   * most 86,400,000. The default is 0.
+   */
   readonly lockDelayMs?: number;
-  /** The longest hold over all renewals. The lease is lost before it is over. */
+  /**
+   * The longest hold over all renewals, 1 … 2^32 − 1. The lease is lost before it is over. By
+   * default there is no limit.
+   */
   readonly holdMsMax?: number;
-  /** The lock stays taken this long after the grant, also if the lease ends earlier. */
+  /**
+   * The lock stays taken this long after the grant, also if the lease ends earlier. It is at most
+   * 86,400,000, and 0 by default.
+   */
   readonly holdMsMin?: number;
   /** True: if the acquire has to wait, the `yieldSignal` of the holders aborts. */
   readonly askYield?: boolean;
-  /** W3C trace id, 16 bytes, to find the acquire in traces and audit. */
+  /** W3C trace id, 16 bytes, to find the acquire in traces and audit. Default: that of the span. */
   readonly traceId?: Uint8Array;
   /**
    * True: inside withLock of the same name, in the same async context, enter again and count.
    * Rejects MODE_MISMATCH unless the held lease covers the mode, holds and lock delay.
    * Concurrent calls inside that withLock take turns, within their `waitMs`.
    * Absent or false: another acquire of the same name waits for the first, also in one process.
+   *
+   * It also rejects BAD_REQUEST if the lease lacks one of the names, and CONFLICT if it was granted
+   * after `expectedRevision`. `ttlMs`, `session` and `metadata` apply only if the call has to
+   * acquire the lock.
    */
   readonly reentrant?: boolean;
   /**
@@ -88,13 +114,19 @@ export interface AcquireOptions {
    * and so excludes `session`, and also `owner` and `reentrant`.
    */
   readonly detachable?: boolean;
-  /** Cancels the acquire. Exactly one of granted or cancelled: a grant that won is given back. */
+  /**
+   * Cancels the acquire. Exactly one of granted or cancelled: a grant that won is given back. If
+   * the cancel has no answer after 1.5 s, the call rejects UNKNOWN_OUTCOME, and the cancel goes on
+   * in the background.
+   */
   readonly signal?: AbortSignal | null | undefined;
 }
 
 /** How to acquire permits of a semaphore. */
 export interface SemaphoreOptions extends AcquireOptions {
+  /** Takes permits instead of the whole lock. */
   readonly mode: 'semaphore';
+  /** How many permits it has, 1 … 1,000,000. All its users must give the same. */
   readonly capacity: number;
 }
 

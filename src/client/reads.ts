@@ -36,10 +36,11 @@ export interface GetOptions extends CallOptions {
 
 /** How to list locks. */
 export interface ListOptions extends CallOptions {
+  /** True: each page is from what the asked node has applied, even without a leader. */
   readonly stale?: boolean;
   /** Start after this name. */
   readonly after?: string;
-  /** Locks a page, 1 … 1,000, of which a node gives at most 250; default: the node's. */
+  /** Locks a page, 1 … 1,000, of which a node gives at most 250; default 100. */
   readonly pageSize?: number;
 }
 

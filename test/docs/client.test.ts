@@ -1,12 +1,14 @@
+import { readdirSync } from 'node:fs';
 import t from 'tap';
 import ts from 'typescript';
 import { connectWith } from '../../src/client/connect.js';
 import { isHoldfastError } from '../../src/client/errors.js';
 import { ACQUIRE_OPTIONS } from '../../src/client/options.js';
+import { projectFile } from '../repo/paths.js';
 import { FakeClock } from '../unit/client/fake-clock.js';
 import { FakeCluster } from '../unit/client/fake-cluster.js';
 import { advanced } from '../unit/client/fixture.js';
-import { readPage, tableUnder } from './markdown.js';
+import { readPage } from './markdown.js';
 
 const PAGE = readPage('docs/guide/client.md');
 const EXAMPLES = [...PAGE.matchAll(/^```ts\n(.*?)^```$/gms)].map((match) => match[1] ?? '');
@@ -50,24 +52,46 @@ t.test('every example of docs/guide/client.md runs and leaves nothing behind', a
   }
 });
 
-t.test('the table of options names each option of the client, and no other', async (t) => {
-  const table = tableUnder(readPage('docs/reference/client.md'), 'Options');
-  const written = table.flatMap(([cell = '']) => cell.split(/`? `?/));
-  const others = [
-    'endpoints',
-    'clusterId',
-    'clientName',
-    'drainTimeoutMs',
-    'needs',
-    'tracerProvider',
-    'onActivity',
-    'tls',
-    'authToken',
-    'allowPlainTextToken',
-    'stale',
-    'atLeastRevision',
-    'after',
+const PUBLIC_TYPES = [
+  ...['Client', 'Namespace', 'Credentials', 'Lease', 'LeaseSet', 'Session'],
+  ...['Admin', 'Auth', 'Quotas', 'Policies', 'ClusterSettings'],
+];
+
+/** The members of a file's classes and options, without those that begin with `#`. */
+function publicMembers(file: string): { name: string; hasComment: boolean }[] {
+  const source = ts.createSourceFile(file, readPage(file), ts.ScriptTarget.ES2022, true);
+  const types = [
+    ...source.statements.filter(ts.isClassDeclaration),
+    ...source.statements
+      .filter(ts.isInterfaceDeclaration)
+      .filter(({ name }) => /Options$|^Credentials$/.test(name.text)),
   ];
-  const known: readonly string[] = [...ACQUIRE_OPTIONS, ...others, 'pageSize'];
-  t.same([...new Set(written)].sort(), [...known].sort());
+  return types.flatMap(({ name: type, members }) =>
+    [...members]
+      .filter(({ name }) => name !== undefined && ts.isIdentifier(name))
+      .map((member) => ({
+        name: `${type?.text}.${member.name?.getText()}`,
+        hasComment: ts.getJSDocCommentsAndTags(member).length > 0,
+      })),
+  );
+}
+
+t.test('every option and call of the client has a doc comment', async (t) => {
+  const files = readdirSync(projectFile('src/client'), { recursive: true, encoding: 'utf8' });
+  const exported = new Set(readPage('src/client/index.ts').match(/\w+/g));
+  const members = files
+    .filter((file) => file.endsWith('.ts'))
+    .flatMap((file) => publicMembers(`src/client/${file}`));
+  const documented = new Set(members.filter((each) => each.hasComment).map(({ name }) => name));
+  const wanted = members
+    .map(({ name }) => name)
+    .filter((name) => {
+      const [type = ''] = name.split('.');
+      return type.endsWith('Options') ? exported.has(type) : PUBLIC_TYPES.includes(type);
+    });
+  for (const option of ACQUIRE_OPTIONS) t.ok(wanted.includes(`AcquireOptions.${option}`), option);
+  t.strictSame(
+    wanted.filter((name) => !documented.has(name)),
+    [],
+  );
 });

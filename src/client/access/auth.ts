@@ -96,6 +96,9 @@ function ruleFields(call: string, role: string, rule: Partial<RuleChange>) {
  *
  * Reads give the home shard's copy. Only `usage` and `lastUsedAtMs` are gathered from all shards.
  *
+ * A change that can widen access expires with its `deadlineMs`, and counts as two requests in
+ * quotas. Await each change whose order matters.
+ *
  * @example
  * const why = { actor: 'ops@bastion', reason: 'ticket 812' };
  * await client.auth.grant('jobs', { verbs: ['lock', 'watch'], prefix: 'jobs/' }, why);

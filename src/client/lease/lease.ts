@@ -174,6 +174,8 @@ export class Lease implements AsyncDisposable {
   /**
    * Aborts when a waiter with `askYield` is queued for one of the lease's locks. The lease stays
    * held: giving way is up to the holder. The first read starts a watch, which ends with the lease.
+   *
+   * Without the verb `watch`, or for more than 1,024 locks, the client polls every second instead.
    */
   get yieldSignal(): AbortSignal {
     return this.#ownedLease.yieldSignal;
@@ -218,6 +220,10 @@ export class Lease implements AsyncDisposable {
   /**
    * Makes the lease shared and keeps its token; no writer gets in between. The lease counts as
    * shared from this call on, whatever the outcome, except after BAD_REQUEST or MODE_MISMATCH.
+   *
+   * It is refused while another reentrant handle relies on the exclusive mode, and for a lease that
+   * was acquired exclusively under your own `requestId`. If another process converts the lease by
+   * its id, this handle notices that only at its own next upgrade or downgrade.
    */
   downgrade(options: CallOptions = {}): Promise<void> {
     return markHandled(this.#downgrade(options));
@@ -245,6 +251,9 @@ export class Lease implements AsyncDisposable {
    * for one TTL. Rejects as renew does, and then passes nothing on.
    *
    * Resume and release a ticket that you cannot hand over. See "Passing a lock on" in Patterns.
+   *
+   * It is refused while a reentrant call shares the lease, or an upgrade or downgrade is not
+   * settled.
    */
   detach(options: CallOptions = {}): Promise<string> {
     return markHandled(this.#detach(options));

@@ -54,7 +54,10 @@ export class Leadership implements AsyncDisposable {
     return this.lease.ready();
   }
 
-  /** Changes the value that observers read, and renews. Rejects as Lease.renew does. */
+  /**
+   * Changes the value that observers read, and renews. Rejects as Lease.renew does. It causes no
+   * event, so read the new value with `get`.
+   */
   proclaim(value: string): Promise<void> {
     return checked(() => this.lease.renew({ metadata: checkValue(value) }));
   }

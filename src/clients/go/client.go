@@ -27,7 +27,8 @@ type Client struct {
 }
 
 // Connect returns a client as soon as a node has accepted the credentials. ctx limits only this
-// call.
+// call. It fails with ErrBadRequest, ErrUnauthenticated or ErrUnavailable, and with the code
+// UNSUPPORTED_VERSION if every node runs Holdfast 0.4.0 or earlier.
 func Connect(ctx context.Context, config Config) (*Client, error) {
 	if err := config.resolve(); err != nil {
 		return nil, err

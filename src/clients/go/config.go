@@ -28,25 +28,30 @@ var utf16Text = regexp.MustCompile(`\x00[\t-~]\x00`)
 // Config says how to reach a cluster. Empty fields come from the HOLDFAST_ variables, and files are
 // read again when they change.
 type Config struct {
-	// Endpoints are the HTTP addresses of the nodes, such as "https://10.0.0.1:7501".
+	// Endpoints are the HTTP addresses of the nodes, such as "https://10.0.0.1:7501". A URL may
+	// have a path prefix. "HOST:PORT" uses TLS if a CA or certificate is configured. The default is
+	// HOLDFAST_HTTP_ENDPOINTS, or else HOLDFAST_ENDPOINTS with 100 added to each port.
 	Endpoints []string
 	// Timeout is how long a call tries to reach the cluster, besides its wait. The default is 10 s.
 	Timeout time.Duration
 	// DrainTimeout is how long Close lets holders finish before their leases are lost. It is at
 	// most 24 h, and 0 by default.
 	DrainTimeout time.Duration
-	// Token is a bearer token, and TokenFile a file that has one.
+	// Token is a bearer token, and TokenFile a file that has one. The default is
+	// HOLDFAST_AUTH_TOKEN.
 	Token, TokenFile string
-	// CAFile has the CAs to trust. The default is the system's.
+	// CAFile has the CAs to trust. The default is HOLDFAST_TLS_CA, or else the system's.
 	CAFile string
-	// CertFile and KeyFile are a client certificate and its key.
+	// CertFile and KeyFile are a client certificate and its key. The defaults are HOLDFAST_TLS_CERT
+	// and HOLDFAST_TLS_KEY.
 	CertFile, KeyFile string
 	// AllowPlaintextToken sends the token without TLS even beyond loopback.
 	AllowPlaintextToken bool
 	// TokenFunc gives the token of each request, so it should cache it. It must return when ctx
 	// ends, which is after half a second if there is an earlier token to use instead.
 	TokenFunc func(ctx context.Context) (string, error)
-	// TLS has your own settings, in place of the three files.
+	// TLS has your own settings, in place of the three files. Its callbacks must not block, except
+	// for GetClientCertificate.
 	TLS *tls.Config
 	// Logger gets outages, failed renewals and lost leases as warnings, and failed attempts at the
 	// debug level. By default, warnings go to the standard logger. NoLogger silences them.

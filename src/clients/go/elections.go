@@ -10,7 +10,8 @@ import (
 // Leadership is the lease of an election's leader. Release it to resign.
 type Leadership struct{ *Lease }
 
-// Proclaim changes the value that readers of the election see.
+// Proclaim changes the value that readers of the election see. That causes no event, so read the
+// new value with Get.
 func (l *Leadership) Proclaim(ctx context.Context, value string) error {
 	if err := checkText("the value", value, 1024); err != nil {
 		return err

@@ -47,7 +47,8 @@ func (v *view) TryAcquire(ctx context.Context, name string, options ...Option) (
 	return v.Acquire(ctx, name, append(append([]Option{}, options...), WithWait(0))...)
 }
 
-// AcquireAll takes up to 64 locks of one shard at once, under one lease.
+// AcquireAll takes up to 64 locks of one shard at once, under one lease. The names must be
+// distinct, and have at most 30,000 bytes in all.
 func (v *view) AcquireAll(
 	ctx context.Context, names []string, options ...Option,
 ) (*Lease, error) {

@@ -49,13 +49,16 @@ type terms struct {
 // Option changes an acquire.
 type Option func(*terms) error
 
-// WithTTL sets how long the lease outlives its last renewal. The cluster's default is 30 seconds.
+// WithTTL sets how long the lease outlives its last renewal. The cluster's default is 30 seconds. A
+// lock's policy may set another. The range is 1 s to 24 h, unless the cluster's settings differ. If
+// sessionTtlMsGreatest is lower, that is how long the lease outlives its last renewal.
 func WithTTL(d time.Duration) Option {
 	return func(t *terms) error { return setMs(&t.TTLMs, "the TTL", d, 100*time.Millisecond, day) }
 }
 
 // WithWait limits the time in the lock's queue. Without it, an acquire waits until its context
-// ends.
+// ends. With 0 it tries once. After the wait, the error is ErrWaitTimeout. If the cluster's
+// waitMsGreatest is below both this and an hour, it is ErrBadRequest, except for Forever.
 func WithWait(d time.Duration) Option {
 	return func(t *terms) error {
 		t.outlastsOutages = d >= forever
@@ -63,24 +66,27 @@ func WithWait(d time.Duration) Option {
 	}
 }
 
-// WithMinHold keeps the lock taken this long after the grant, even if it is released earlier.
+// WithMinHold keeps the lock taken this long after the grant, even if it is released earlier. It is
+// at most 24 h, and 0 by default.
 func WithMinHold(d time.Duration) Option {
 	return func(t *terms) error { return setMs(&t.HoldMsMin, "the minimum hold", d, 0, day) }
 }
 
-// WithMaxHold ends the lease this long after the grant.
+// WithMaxHold ends the lease this long after the grant. The range is 1 ms to about 49 days. By
+// default there is no limit.
 func WithMaxHold(d time.Duration) Option {
 	return func(t *terms) error {
 		return setMs(&t.HoldMsMax, "the maximum hold", d, time.Millisecond, fromMs(math.MaxUint32))
 	}
 }
 
-// WithLockDelay keeps the lock unavailable this long after the lease is lost.
+// WithLockDelay keeps the lock unavailable this long after the lease is lost. It also follows
+// ReleaseUnfinished. It is at most 24 h, and 0 by default.
 func WithLockDelay(d time.Duration) Option {
 	return func(t *terms) error { return setMs(&t.LockDelayMs, "the lock delay", d, 0, day) }
 }
 
-// WithMetadata gives text that readers of the lock see.
+// WithMetadata gives text that readers of the lock see. It has at most 1,024 bytes.
 func WithMetadata(text string) Option {
 	return func(t *terms) error {
 		t.Metadata = text
@@ -88,7 +94,8 @@ func WithMetadata(text string) Option {
 	}
 }
 
-// WithOwner names the sequential task that acquires, for deadlock detection.
+// WithOwner names the sequential task that acquires, for deadlock detection. It has 1 to 128 bytes,
+// and is not inherited.
 func WithOwner(owner string) Option {
 	return func(t *terms) error {
 		t.Owner = owner
@@ -97,7 +104,7 @@ func WithOwner(owner string) Option {
 }
 
 // WithDetachable lets Lease.Detach pass the lease to another process. It takes a session of its
-// own.
+// own. It cannot be combined with WithOwner.
 func WithDetachable() Option {
 	return func(t *terms) error {
 		t.own = newKey()
@@ -114,6 +121,7 @@ func WithShared() Option {
 }
 
 // WithPermits uses the lock as a semaphore of the given capacity, and takes some of its permits.
+// The range is 1 <= permits <= capacity <= 1,000,000.
 func WithPermits(permits, capacity int) Option {
 	return func(t *terms) error {
 		if permits < 1 || permits > capacity || capacity > 1_000_000 {

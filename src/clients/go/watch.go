@@ -113,7 +113,8 @@ func (c *Client) start(ctx context.Context, w *Watcher) (_ *Watcher, err error) 
 	return w, nil
 }
 
-// Next waits for the next event, also through an outage of the cluster.
+// Next waits for the next event, also through an outage of the cluster. It fails with ErrCompacted
+// if the watch cannot continue without a gap.
 func (w *Watcher) Next() (_ Event, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

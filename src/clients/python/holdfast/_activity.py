@@ -8,6 +8,8 @@ Kind = Literal["acquired", "acquire_failed", "released", "lost", "renewed", "ren
 
 @dataclass(frozen=True)
 class Activity:
+    """What `on_activity` gets: the `kind`, the lock's `name`, the `seconds` and any `error`."""
+
     kind: Kind
     name: str
     """The lock, or the first of a set. It is empty for a renewal, which covers a whole session."""

@@ -27,7 +27,18 @@ _CONTROL = re.compile("[\x00-\x1f\x7f-\x9f]")
 
 
 class LockOptions(TypedDict, total=False):
-    """The keyword arguments of an acquire. None selects the default."""
+    """The keyword arguments of an acquire. None selects the default.
+
+    Times are seconds or a `timedelta`. A bad value raises `BadRequest`.
+    - `ttl`: 1 s to 24 h, unless the cluster's settings differ. The default is the policy's or the
+      cluster's. If `sessionTtlMsGreatest` is lower, the lease outlives a renewal only by that.
+    - `metadata`: at most 1,024 bytes.
+    - `shared`, `detachable`, `within_transaction`: false by default.
+    - `capacity`, `permits`: 1 <= permits <= capacity <= 1,000,000. Not with `shared` or a set.
+    - `min_hold`, `lock_delay`: at most 24 h, and 0 by default.
+    - `max_hold`: 1 ms to about 49 days, and at least `min_hold`. By default there is no limit.
+    - `owner`: 1 to 128 bytes. It is not inherited, and cannot be combined with `detachable`.
+    """
 
     ttl: Duration | None
     """How long the lease outlives its last renewal. The cluster's default is 30 seconds."""

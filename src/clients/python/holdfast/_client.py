@@ -96,6 +96,9 @@ class Namespace(CoreOwner):
         """Hold a lock during a `with` block, and raise `LeaseLost` at its end if it was lost.
 
         With `reentrant`, a block inside another of the same thread shares that one's lease.
+
+        The outer lease must have all the names, and be exclusive unless the inner block is shared.
+        A semaphore cannot be reentrant. The other arguments and errors are those of `acquire`.
         """
         return Lock(self, name, {"wait": wait, "reentrant": reentrant, "options": options})
 
@@ -113,6 +116,14 @@ class Namespace(CoreOwner):
         `name` is a template of the function's parameters, such as "orders/{order_id}", or a
         function of its arguments. With `skip_if_busy`, a call that finds the lock taken returns
         None. If the function has a keyword-only parameter `lease`, that gets the lease.
+
+        With `skip_if_busy`, `wait` is 0 by default. The other arguments are those of `lock`.
+
+        A value in the template gives the text that `str.format` gives, so 1 and 1.0 are two locks.
+        A call raises `BadRequest` if that text has an object's address, or a set or mapping with
+        several items, whose order could differ. Sort such items in your own `__str__` or
+        `__repr__`. Avoid an `OrderedDict`, whose text changed in Python 3.12, and a set of one
+        item, which prints unlike an equal `frozenset`.
         """
         wait = check.decorator_wait(wait, skip_if_busy, options)
         terms = {"wait": wait, "reentrant": reentrant, "options": options}
@@ -137,6 +148,10 @@ class Namespace(CoreOwner):
         """Take a lock, or a list of locks at once. With `wait=None`, wait for as long as it takes.
 
         This raises `WaitTimeout` when the wait ends, or `LockBusy` with `wait=0`.
+
+        `wait` is in seconds, and 10 by default. `LockOptions` describes the options. A list has 1
+        to 64 distinct names in one shard, of at most 30,000 bytes in all. It also raises
+        `Deadlock`, and `LeaseLost` if the lease has ended before it could be used.
         """
         return self._lease(Lease, name, wait, options)
 
@@ -166,7 +181,11 @@ class Namespace(CoreOwner):
         wait: Duration | None = ELECTION_WAIT,
         **options: Unpack[LockOptions],
     ) -> Leadership:
-        """Wait until this caller leads the election. Observers then see `value`."""
+        """Wait until this caller leads the election. Observers then see `value`.
+
+        The wait is unlimited by default. `value` has at most 1,024 bytes. The options are those of
+        `acquire`, except for `shared`, `capacity` and `metadata`.
+        """
         options = check.election_options(value, options)
         return self._lease(Leadership, check.label("name", name), wait, options)
 
@@ -216,7 +235,10 @@ class Namespace(CoreOwner):
     def watch(
         self, name: str, *, revision: int | None = None, snapshot: bool = False
     ) -> Watch[Event]:
-        """Follow a lock from now on, from a revision, or from a snapshot of its state."""
+        """Follow a lock from now on, from a revision, or from a snapshot of its state.
+
+        The iteration raises `Compacted` at a gap, unless it began with a snapshot.
+        """
         return self._watch(lock_watch(self._view_prefix, name, revision, snapshot))
 
     def watch_prefix(
@@ -244,6 +266,13 @@ class Client(Namespace):
 
     `endpoints` are the HTTP addresses of the nodes, by default from the environment. The client
     connects at the first call.
+
+    An endpoint is a URL, which may have a path prefix, or "HOST:PORT", which uses TLS if a CA or
+    certificate is configured. The default is HOLDFAST_HTTP_ENDPOINTS, or else HOLDFAST_ENDPOINTS
+    with 100 added to each port. `ClientOptions` describes the options.
+
+    Any call may raise `BadRequest`, `Unavailable`, `Unauthenticated`, `Forbidden`, `LimitExceeded`
+    or `ClientClosed`. The code UNSUPPORTED_VERSION means that every node runs 0.4.0 or earlier.
     """
 
     def __init__(self, endpoints: Endpoints = None, **options: Unpack[ClientOptions]) -> None:

@@ -28,7 +28,17 @@ _FILE_BYTES_MAX = 4 << 20
 
 
 class ClientOptions(TypedDict, total=False):
-    """The keyword arguments of a client. Files are read again when they change."""
+    """The keyword arguments of a client. Files are read again when they change.
+
+    Times are seconds or a `timedelta`. These are the defaults:
+    - `timeout`: 10 s for each request, besides its wait.
+    - `drain_timeout`: 0. It is at most 24 h.
+    - `token` (a string or a function), or `token_file`: HOLDFAST_AUTH_TOKEN.
+    - `ca_file`: HOLDFAST_TLS_CA, or else the system's CAs.
+    - `cert_file`, `key_file`: HOLDFAST_TLS_CERT and HOLDFAST_TLS_KEY.
+    - `ssl_context` (in place of those three files), `on_activity`: none.
+    - `allow_plaintext_token`, `ignore_environment`: false.
+    """
 
     timeout: Duration
     """How long a call tries to reach the cluster, besides its wait. The default is 10 seconds."""

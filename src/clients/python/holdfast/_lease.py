@@ -93,6 +93,7 @@ class BaseLease:
 
     @property
     def state(self) -> State:
+        """One of "held", "lost" and "released". The last two are final. This reads the clock."""
         if self._has_left:
             return "released"
         return self._hold.state()
@@ -257,7 +258,11 @@ class BaseLease:
 
 
 class Lease(BaseLease):
-    """A held lock, which the client renews until it is released. `with` releases it."""
+    """A held lock, which the client renews until it is released. `with` releases it.
+
+    It has the attributes `name`, `names`, `relative_name`, `relative_names`, `token`, `mode`,
+    `fencing`, `shard` and `state`. `lost` is an event that is set at a loss.
+    """
 
     @lazy
     def lost(self) -> threading.Event:

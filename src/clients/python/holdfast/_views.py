@@ -7,6 +7,8 @@ from ._errors import Json
 
 @dataclass(frozen=True)
 class Holder:
+    """A lease as readers of the lock see it. `expires_in` is in seconds."""
+
     token: int
     metadata: str | None
     expires_in: float
@@ -15,6 +17,8 @@ class Holder:
 
 @dataclass(frozen=True)
 class LockState:
+    """A lock at the time of a read. `mode` is None if it is free. `details` has the whole row."""
+
     name: str
     mode: str | None
     holders: tuple[Holder, ...]
@@ -24,6 +28,7 @@ class LockState:
 
     @property
     def holder(self) -> Holder | None:
+        """The oldest holder, or None."""
         return self.holders[0] if self.holders else None
 
 
@@ -44,6 +49,8 @@ class Event:
 
 @dataclass(frozen=True)
 class Leader:
+    """The winner of an election."""
+
     token: int
     value: str | None
 

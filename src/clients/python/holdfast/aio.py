@@ -83,10 +83,12 @@ class Lease(BaseLease):
         return TaskScope(session.scope, session.transport.workers)
 
     async def release(self, *, unfinished: bool = False) -> None:
+        """Give the lock up. See `holdfast.Lease.release`."""
         scope = self._scope()
         await scope.call(self._release(scope, unfinished))
 
     async def detach(self) -> str:
+        """Return a ticket for another process. See `holdfast.Lease.detach`."""
         scope = self._scope()
         return await scope.call(self._detach(scope))
 
@@ -120,7 +122,10 @@ class Lease(BaseLease):
 
 
 class Leadership(Lease):
+    """The lease of an election's leader. Release it to resign."""
+
     async def proclaim(self, value: str) -> None:
+        """Change the value that readers of the election see."""
         scope = self._scope()
         await scope.call(self._proclaim(scope, value))
 
@@ -146,6 +151,7 @@ class Watch(Generic[T]):
         raise StopAsyncIteration
 
     async def close(self) -> None:
+        """End the iteration."""
         self._watch.close()
 
     async def __aenter__(self) -> Self:
@@ -244,9 +250,11 @@ class Namespace:
 
     @cached_property
     def prefix(self) -> str:
+        """What is put before every name. It is empty for a client."""
         return self._client._view_prefix
 
     def namespace(self, prefix: str) -> "Namespace":
+        """Return a view that puts `prefix` before every name, with no separator."""
         return Namespace._over(
             CoreOwner(self._client._first, check.prefixed(self._client._view_prefix, prefix))
         )
@@ -260,7 +268,10 @@ class Namespace:
         cancel_on_loss: bool = True,
         **options: Unpack[LockOptions],
     ) -> Lock:
-        """A loss cancels the block, which then raises `LeaseLost`, unless it is in a generator."""
+        """A loss cancels the block, which then raises `LeaseLost`, unless it is in a generator.
+
+        `cancel_on_loss=False` lets the block go on. See `holdfast.Client.lock`.
+        """
         terms = {"wait": wait, "reentrant": reentrant, "cancel_on_loss": cancel_on_loss}
         return Lock(self, name, terms | {"options": options})
 
@@ -274,6 +285,7 @@ class Namespace:
         cancel_on_loss: bool = True,
         **options: Unpack[LockOptions],
     ) -> Callable[[F], F]:
+        """Return a decorator that holds a lock as `lock` does. See `holdfast.Client.locked`."""
         wait = check.decorator_wait(wait, skip_if_busy, options)
         terms: dict[str, Any] = {"wait": wait, "reentrant": reentrant, "options": options}
         terms["cancel_on_loss"] = cancel_on_loss
@@ -308,13 +320,17 @@ class Namespace:
         cancel_on_loss: bool = True,
         **options: Unpack[LockOptions],
     ) -> Lease:
-        """`cancel_on_loss` applies to an `async with` block of the lease."""
+        """Take a lock. See `holdfast.Client.acquire`.
+
+        `cancel_on_loss` applies to an `async with` block of the lease.
+        """
         return await self._lease(Lease, name, wait, cancel_on_loss, options)
 
     @marks_its_caller
     async def try_acquire(
         self, name: Names, *, cancel_on_loss: bool = True, **options: Unpack[LockOptions]
     ) -> Lease | None:
+        """Take a lock, or return None if that would mean waiting."""
         try:
             return await self._lease(Lease, name, 0, cancel_on_loss, options)
         except LockBusy:
@@ -324,6 +340,7 @@ class Namespace:
     async def resume(
         self, ticket: str, *, cancel_on_loss: bool = True, within_transaction: bool = False
     ) -> Lease:
+        """Take over a detached lease. See `holdfast.Client.resume`."""
         cancels = check.flag("cancel_on_loss", cancel_on_loss, default=True)
         scope, core = self._acquiring(), self._client._core
         lease = Lease(
@@ -344,6 +361,7 @@ class Namespace:
         cancel_on_loss: bool = True,
         **options: Unpack[LockOptions],
     ) -> Leadership:
+        """Wait until this caller leads the election. See `holdfast.Client.elect`."""
         options = check.election_options(value, options)
         return await self._lease(
             Leadership, check.label("name", name), wait, cancel_on_loss, options
@@ -384,12 +402,14 @@ class Namespace:
             await scope.call(scope.sleep_until(_clock.now() + BACKOFF_MAX_S))
 
     async def get(self, name: str) -> LockState:
+        """Read a lock's holders and the length of its queue. The read is linearizable."""
         scope = self._scope()
         return await scope.call(self._client._core.get(scope, self._client._view_prefix, name))
 
     def watch(
         self, name: str, *, revision: int | None = None, snapshot: bool = False
     ) -> _Opening[Event]:
+        """Follow a lock. Await the result, or use `async with`. See `holdfast.Client.watch`."""
         return _Opening(
             self, lambda: lock_watch(self._client._view_prefix, name, revision, snapshot)
         )
@@ -402,16 +422,21 @@ class Namespace:
         snapshot: bool = False,
         shard: str | None = None,
     ) -> _Opening[Event]:
+        """Follow the locks under a prefix, as `watch` follows one."""
         return _Opening(
             self, lambda: prefix_watch(self._client._view_prefix, prefix, revision, snapshot, shard)
         )
 
     def observe(self, name: str) -> _Opening[Leader | None]:
+        """Follow the leader of an election as `watch` does, with None for no leader."""
         return _Opening(self, lambda: election_watch(self._client._view_prefix, name))
 
 
 class Client(Namespace):
-    """The asyncio client. A cancelled acquire leaves the queue, or releases a late grant."""
+    """The asyncio client. A cancelled acquire leaves the queue, or releases a late grant.
+
+    It takes the arguments of `holdfast.Client`.
+    """
 
     def __init__(self, endpoints: Endpoints = None, **options: Unpack[ClientOptions]) -> None:
         self._client = CoreOwner(Core(Config(endpoints, options)))
@@ -420,6 +445,7 @@ class Client(Namespace):
         self._client._lose(lease_id, details)
 
     async def close(self, *, release_all: bool = False) -> None:
+        """End all calls and watches. See `holdfast.Client.close`."""
         closer = Closer(current_task(), check.flag("release_all", release_all))
         await in_thread(lambda: self._client._core.closing.close(closer))
 
@@ -430,5 +456,6 @@ class Client(Namespace):
         await self.close()
 
     async def shards(self) -> list[str]:
+        """Return the names of all shards."""
         scope = self._scope()
         return await scope.call(self._client._core.shards(scope))

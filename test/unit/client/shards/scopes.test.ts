@@ -1,36 +1,15 @@
-/** Every public method covers all shards, or the reference says which one it covers. */
-import { readFileSync } from 'node:fs';
+/** Listings cover all shards, even those that were added after the client connected. */
 import t from 'tap';
 import { newToken } from '../../../../src/net/bearer-token.js';
 import { Commands } from '../../../../src/schema/commands.js';
-import { projectFile } from '../../../repo/paths.js';
 import { times } from '../../replica/access/lone-leader.js';
-import { loneShards, sharded } from './lone-shards.js';
+import { loneShards } from './lone-shards.js';
 
 async function collect<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
   const all: Item[] = [];
   for await (const item of items) all.push(item);
   return all;
 }
-
-function membersOf(object: object, prefix = ''): string[] {
-  const names = Object.getOwnPropertyNames(Object.getPrototypeOf(object));
-  return names.filter((name) => name !== 'constructor').map((name) => prefix + name);
-}
-
-t.test('every public method is in one row of the table of scopes', async (t) => {
-  const { client } = await sharded();
-  const groups = Object.entries(client).flatMap(([name, group]) => membersOf(group, `${name}.`));
-  const page = readFileSync(projectFile('docs/reference/client.md'), 'utf8');
-  const [, table = ''] = /\| covers \| calls \|\n(.*?)\n\n/s.exec(page) ?? [];
-  const cells = table.split('\n').map((row) => row.split('|')[2] ?? '');
-  const declared = [...cells.join().matchAll(/`([\w.]+)`/g)].map(([, name]) => name);
-  t.ok(groups.includes('auth.tokens'));
-  t.strictSame(
-    declared.sort(),
-    [...membersOf(client), ...membersOf(client.namespace('')), ...groups].sort(),
-  );
-});
 
 t.test(
   'a client from before the shards finds the sessions, waits and requests of all',
