@@ -68,7 +68,10 @@ export class ObjectGuard implements Guard {
   readonly #probesFirst: boolean;
   readonly #accepted = new AcceptedTokens();
 
-  /** @param key of the guarded object. Nothing else may write it or keys that begin `key + '.'`. */
+  /**
+   * @param key of the guarded object: at most 982 bytes, without a segment `.` or `..`. Nothing
+   *   else may write it or keys that begin `key + '.'`.
+   */
   constructor(store: ObjectStore, key: string, options: ObjectGuardOptions = {}) {
     checkMethods('store', store, ['get', 'put', 'delete']);
     checkObject('options', options);
@@ -88,6 +91,8 @@ export class ObjectGuard implements Guard {
    * - UNKNOWN_OUTCOME or OVERLOADED: the store gave no definite answer. Retrying is safe.
    * - BAD_REQUEST `store`: the store ignores conditions, or a lifecycle rule expires the object.
    * - BAD_REQUEST `kind`: the fence is shared.
+   * - UNAUTHENTICATED, FORBIDDEN, TOO_LARGE or BAD_REQUEST: the store refused the request. The
+   *   error or its `cause` is an ObjectStoreError.
    */
   async write(fence: Fence, body: Uint8Array, contentType: string = TYPE_DEFAULT): Promise<void> {
     const checked = checkFence(fence);

@@ -48,7 +48,10 @@ interface S3Settings {
   readonly region?: string | undefined;
   /** How long one request may take, ms, with its retries. Default 10,000. */
   readonly requestMsMax?: number;
-  /** False for servers that compare If-Match without its quotes, such as Ceph 16. Default true. */
+  /**
+   * False for servers that compare If-Match without its quotes, such as Ceph 16. Default true. The
+   * command line takes HOLDFAST_S3_UNQUOTED_ETAGS=1 for that.
+   */
   readonly quotesEtags?: boolean;
   /** Sends a signed request. Default: the global `fetch`. */
   readonly transport?: S3Transport;

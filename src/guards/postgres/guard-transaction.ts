@@ -60,6 +60,9 @@ const MISTAKES: Readonly<Record<string, string>> = {
  *   if that transaction has already checked another exclusive token of the lock.
  * - OVERLOADED, if the mark stays locked for `waitMsMax`.
  *
+ * It calls `run` twice. A test that wraps several leases in one transaction must commit between
+ * them. For a set, await one call for each lock, in the order of the names.
+ *
  * @example
  * await knex.transaction(async (trx) => {
  *   await guardTransaction(fenceOf(lease), ({ sql, values }) => trx.raw(sql, values));

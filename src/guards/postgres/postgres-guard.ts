@@ -118,6 +118,9 @@ export class PostgresGuard<C extends PostgresClient = PostgresClient> implements
    * - the error of `work`, or of a query that it did not await, after a rollback.
    * - UNKNOWN_OUTCOME, if COMMIT got no answer, or `work` ended the transaction.
    *
+   * A query after the end of `work` rejects BAD_REQUEST, which ends the process if nobody handles
+   * it. `work` may use savepoints, but cannot release the client.
+   *
    * @example
    * await guard.transaction(fenceOf(lease), async (client) => {
    *   await client.query('UPDATE accounts SET balance = balance - 10 WHERE id = $1', [7]);

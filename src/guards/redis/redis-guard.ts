@@ -49,6 +49,18 @@ const REQUEST_MS_DEFAULT = 10_000;
 /** The eviction policy can change while a program runs, as by a failover. */
 const EVICTION_CHECK_MS = 1_000;
 
+/**
+ * Guards commands in Redis. It asks its driver for a key prefix once, so use it with one driver.
+ *
+ * Integers above 2^53 are returned as strings. BITFIELD gives the error INEXACT for them, after all
+ * commands have run. For binary values, ask the driver for Buffers, as with ioredis's `callBuffer`.
+ *
+ * @example
+ * // Redis Cluster and Sentinel, with node-redis
+ * const prefix = '{orders}:mark:';
+ * new RedisGuard((args) => cluster.sendCommand('{orders}', false, args), { prefix });
+ * new RedisGuard((args) => sentinel.sendCommand(false, args));
+ */
 export class RedisGuard implements Guard {
   readonly tally: Tally;
   readonly #call: RedisCall;

@@ -69,7 +69,8 @@ export class SqliteGuard<D extends SqliteDatabase = SqliteDatabase> implements G
   readonly #refusesSharedWrites: boolean;
 
   /**
-   * Creates the table of marks.
+   * Creates the table of marks. It sets `synchronous = EXTRA` and `fullfsync = ON`, so that commits
+   * survive a power failure.
    *
    * @param database an open database. Several processes may share its file.
    */
