@@ -5,7 +5,7 @@
 
   <groupId>holdfast</groupId>
   <artifactId>holdfast-client</artifactId>
-  <version>0.6.0</version>
+  <version>0.7.0</version>
   <name>Holdfast client</name>
   <description>Distributed locks that are fair, carry a fencing token, and tell their holder when they are lost.</description>
   <licenses>
