@@ -17,7 +17,7 @@ const DEBIT = 'UPDATE accounts SET balance = balance - 10 WHERE id = 7';
 const PATIENT = { stallMsMax: 600_000 };
 const blockOf = (page: string, part: string) =>
   codeBlocks(readPage(page)).find(({ text }) => text.includes(part))!.text;
-const TRIGGER = blockOf('docs/guide/orms.md', 'CREATE TRIGGER');
+const TRIGGER = blockOf('docs/guide/guard-recipes.md', 'CREATE TRIGGER');
 const writer = (id: unknown, token = 1) => `SELECT holdfast.guard('accounts/${id}', ${token})`;
 
 const teardown = new Teardown();

@@ -9,9 +9,10 @@ import { type Flavor, type MysqlServer, startMysql } from '../servers/mysql-serv
 export const SCRIPT = 'src/guards/mysql/marks.sql';
 const END = 'end of output';
 
-/** The guide's first code block that contains this text. */
+/** The first code block that contains this text, in the guide's section on MySQL. */
 export function example(part: string): string {
-  const block = codeBlocks(readPage('docs/guide/mysql.md')).find(({ text }) => text.includes(part));
+  const [, section = ''] = readPage('docs/guide/guard-recipes.md').split('## MySQL and MariaDB\n');
+  const block = codeBlocks(section).find(({ text }) => text.includes(part));
   if (block === undefined) throw new Error(`The guide has no example with "${part}".`);
   return block.text;
 }

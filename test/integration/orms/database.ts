@@ -10,10 +10,12 @@ import { codeBlocks, readPage } from '../../docs/markdown.js';
 import { PATIENCE_MS } from '../../guards/example-holder.js';
 import { addressOf, PostgresServer } from '../../guards/servers/postgres-server.js';
 
+export const RECIPES = readPage('docs/guide/guard-recipes.md');
+
 export type Role = 'holder' | 'rival';
 
 export function sqlOfPage(part: string): string {
-  return codeBlocks(readPage('docs/guide/orms.md')).find(({ text }) => text.includes(part))!.text;
+  return codeBlocks(RECIPES).find(({ text }) => text.includes(part))!.text;
 }
 
 const SCHEMA = `

@@ -1,4 +1,4 @@
-/** The Go example of "Guards with your ORM", with the real GORM from the module proxy. */
+/** The Go example of "Guard recipes", with the real GORM from the module proxy. */
 import { createHash } from 'node:crypto';
 import fs from 'node:fs';
 import { copyClient } from '../../clients/adapters/build.js';

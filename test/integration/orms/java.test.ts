@@ -1,4 +1,4 @@
-/** The Java example of "Guards with your ORM", with the real Spring Boot from Maven Central. */
+/** The Java example of "Guard recipes", with the real Spring Boot from Maven Central. */
 import { createHash } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';

@@ -1,4 +1,4 @@
-/** The Python examples of "Guards with your ORM", with the real libraries from PyPI. */
+/** The Python examples of "Guard recipes", with the real libraries from PyPI. */
 import fs from 'node:fs';
 import { SHORT_WAIT_MS } from '../../guards/stops/every-point.js';
 import { projectFile } from '../../repo/paths.js';

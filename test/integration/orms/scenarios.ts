@@ -1,5 +1,5 @@
 /**
- * The tests that every example of docs/guide/orms.md must pass. Only the node's clock skips the
+ * The tests that every example of "Guard recipes" must pass. Only the node's clock skips the
  * TTL. A paused holder therefore still trusts its lease, and nothing but the guard can stop it.
  */
 import t, { type Test } from 'tap';
@@ -7,7 +7,7 @@ import { connect } from '../../../src/client/index.js';
 import { Cluster } from '../../cluster/harness/cluster.js';
 import { TestClock } from '../../cluster/harness/test-clock.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
-import { codeBlocks, readPage } from '../../docs/markdown.js';
+import { codeBlocks } from '../../docs/markdown.js';
 import { type Holder, PATIENCE_MS } from '../../guards/example-holder.js';
 import { HoldingRelay } from '../../guards/holding-relay.js';
 import {
@@ -28,6 +28,7 @@ import {
   endIdleTransaction,
   isBlocked,
   postgres,
+  RECIPES,
   type Role,
   resetDatabase,
   sqlOfPage,
@@ -54,7 +55,7 @@ export interface Example {
 const TTL_MS = 300_000;
 /** The page's statement. ID stands for the account, which each role debits once. */
 export const INSERT_KEY = /INSERT INTO operations.*RETURNING 1/
-  .exec(readPage('docs/guide/orms.md'))![0]
+  .exec(RECIPES)![0]
   .replace('?', 'current_user || ID');
 export const LOST_UPDATE = { balance: 90, updates: 2 };
 
@@ -63,7 +64,7 @@ export const cluster = await Cluster.start({ test: t, nodes: 1, ...clock.cluster
 await setTtl(cluster, TTL_MS);
 
 /** The first code block under a heading, with the addresses of the test's node. */
-export function codeUnder(heading: string, page = readPage('docs/guide/orms.md')): string {
+export function codeUnder(heading: string, page = RECIPES): string {
   const [block] = codeBlocks(page.split(`# ${heading}\n`)[1] ?? '');
   if (block === undefined) throw new Error(`there is no example under ${heading}`);
   return block.text

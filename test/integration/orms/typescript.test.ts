@@ -1,4 +1,4 @@
-/** The TypeScript examples of "Guards with your ORM", with the real libraries from npm. */
+/** The TypeScript examples of "Guard recipes", with the real libraries from npm. */
 import fs from 'node:fs';
 import t from 'tap';
 import { codeBlocks, readPage } from '../../docs/markdown.js';
@@ -68,7 +68,7 @@ const examples = [
   exampleOf('Sequelize', 'START TRANSACTION', '(await db.query(KEY, { transaction: tx }))[0]'),
   postgresJs,
 ];
-const { text: retry } = codeBlocks(readPage('docs/guide/orms.md')).find(({ text }) =>
+const { text: retry } = codeBlocks(readPage('docs/guide/guard-recipes.md')).find(({ text }) =>
   text.includes('debitOnce'),
 )!;
 
