@@ -1,5 +1,5 @@
 /**
- * Runs the Python guide's example of tickets in a real Celery. Jobs and their retries go to a queue
+ * Runs the manual's Python example of tickets in a real Celery. Jobs and their retries go to a queue
  * that no worker reads, so the test decides when and how often each message is delivered.
  */
 import type { Test } from 'tap';
@@ -12,7 +12,7 @@ import {
   RedisServer,
 } from '../../guards/servers/redis-server.js';
 import { PATIENCE_MS, type Server, type Setting, startServer } from './framework-servers.js';
-import { examples } from './guide-examples.js';
+import { celeryTicketExample } from './guide-examples.js';
 
 const WORK = 'from celery_site.exports import is_exported, write_export\n';
 
@@ -146,7 +146,7 @@ export async function testCeleryTickets(
   cluster: Cluster,
   redisPort: number,
 ): Promise<void> {
-  const example = (examples('python').find((text) => text.includes('def start_export')) ?? '')
+  const example = celeryTicketExample()
     .replace('http://127.0.0.1:7501', cluster.httpUrl(1))
     .replace('redis://localhost', `redis://127.0.0.1:${redisPort}`);
   const worker = await startServer(t, setting, 'celery', WORK + example);

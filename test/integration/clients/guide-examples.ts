@@ -13,6 +13,12 @@ export function examples(language: string): string[] {
   );
 }
 
+/** The Celery example of tickets, without the two functions that its reader supplies. */
+export function celeryTicketExample(): string {
+  const text = readPage('docs/examples/export-ticket.py');
+  return text.slice(text.indexOf('from contextlib'), text.indexOf('\n\ndef is_exported'));
+}
+
 /** Puts a fragment in place of the first example's last statement, with the imports it needs. */
 export function goProgram(fragment: string, declarations = ''): string {
   const [first = ''] = examples('go');

@@ -54,7 +54,7 @@ function go(text: string): Promise<string> {
 
 /** The others run below, or in the tests frameworks, guard-libraries and guide-options. */
 function plainExamples(language: string): string[] {
-  const others = /django|celery|sqlalchemy|asyncpg|pgx|APP_TOKEN|slog|startExport/;
+  const others = /django|celery|sqlalchemy|asyncpg|pgx|APP_TOKEN|slog/;
   return examples(language).filter((text) => !others.test(text));
 }
 

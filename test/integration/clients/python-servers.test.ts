@@ -11,7 +11,7 @@ import { Hopeless, waitFor } from '../../cluster/harness/wait-for.js';
 import { LONG, Sharded } from '../../cluster/shards/sharded.js';
 import { projectFile } from '../../repo/paths.js';
 import { run, scratchDirectory } from '../package/project.js';
-import { examples } from './guide-examples.js';
+import { celeryTicketExample } from './guide-examples.js';
 
 const PYTHON = '/usr/bin/python3';
 const PROGRAMS = 'test/integration/clients/python-servers';
@@ -151,7 +151,7 @@ for (const [name, command] of Object.entries(SERVERS)) {
 }
 
 t.test("the guide's Celery task resumes a lock, and skips a second delivery", async (t) => {
-  const example = examples('python').find((text) => text.includes('def start_export'))!;
+  const example = celeryTicketExample();
   const folders = '{"data_folder_in": "queue", "data_folder_out": "sent"}';
   const text = example
     .replace('http://127.0.0.1:7501', shards.main.httpUrl(1))

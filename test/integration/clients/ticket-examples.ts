@@ -2,7 +2,7 @@
 import ts from 'typescript';
 import type { Client, Lease } from '../../../src/client/index.js';
 import { codeBlocks, readPage } from '../../docs/markdown.js';
-import { examples, goProgram } from './guide-examples.js';
+import { goProgram } from './guide-examples.js';
 
 /** Each line has a step, its result, how often the work has begun, and the state of the lock. */
 export const TICKET_STEPS = `the queue is down: error 0 free
@@ -59,7 +59,8 @@ func isExported(context.Context, string) (bool, error) { return runs > 1, nil }
 
 /** Returns a program that should print `TICKET_STEPS`. */
 export function goTicketProgram(): string {
-  const example = examples('go').find((text) => text.includes('func startExport'));
+  const text = readPage('docs/examples/export-ticket.go');
+  const example = text.slice(text.indexOf('func startExport'));
   return goProgram(GO_STEPS, `${GO_APPLICATION}${example}`);
 }
 
