@@ -92,7 +92,7 @@ for (const [language, library, version] of [
     const start = () => (version ? go(version, text) : python('-c', addressed(text)));
     await db.query('DELETE FROM holdfast.marks; UPDATE accounts SET balance = 100');
     await start();
-    await db.query("SELECT holdfast.raise_mark('accounts/7', 5000000000)");
+    await db.query("SELECT holdfast.raise_mark('accounts/7', 5000000000000000)");
     await t.rejects(start(), /the database has seen a newer token/);
     t.strictSame((await db.query('SELECT balance FROM accounts')).rows, [{ balance: 90 }]);
   });

@@ -101,7 +101,7 @@ for (const [language, execute, programs] of [
     }
     const again = (word: string) => start(programs.find((each) => each.includes(word)) ?? '');
     t.equal(await again('cron/'), 'another machine has the job\n');
-    await db.query("SELECT holdfast.raise_mark('accounts/7', 5000000000)");
+    await db.query("SELECT holdfast.raise_mark('accounts/7', 5000000000000000)");
     await t.rejects(again('accounts/7'), /the database has seen a newer token/);
     t.strictSame((await db.query('SELECT balance FROM accounts')).rows, [{ balance: 90 }]);
   });

@@ -59,7 +59,7 @@ for (const [rule, example, expected] of [
 scenario('SQLAlchemy on pg8000: a stale token raises StaleToken', async (t) => {
   const holder = await start(t, exampleOf('SQLAlchemy', 'pg8000'));
   t.equal(await holder.debit(7), 'ok');
-  await db.query("SELECT holdfast.raise_mark('accounts/7', 5000000000)");
+  await db.query("SELECT holdfast.raise_mark('accounts/7', 5000000000000000)");
   t.equal(await holder.debit(7), 'stale');
   t.strictSame(await account(), { balance: 90, updates: 1 });
 });

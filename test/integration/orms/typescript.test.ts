@@ -20,7 +20,7 @@ import {
 } from './scenarios.js';
 
 const ODD_NAME = `it's "a" ? $1 :b \\? \\ größe 锁`;
-const BARRIER = 5_000_000_000;
+const BARRIER = 5_000_000_000_000_000;
 const AWAIT_SIGNAL = `if (id === 7) await new Promise((resolve) => {
   process.once('SIGUSR2', resolve);
   process.stdout.write('awaiting the signal\\n');
