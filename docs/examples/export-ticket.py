@@ -12,8 +12,9 @@ The rules are in docs/guide/patterns.md#passing-a-lock-on
 
 from contextlib import suppress
 
-import holdfast
 from celery import Celery
+
+import holdfast
 
 app = Celery(broker="redis://localhost")
 client = holdfast.Client(["http://127.0.0.1:7501"])

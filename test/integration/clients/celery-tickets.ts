@@ -1,5 +1,5 @@
 /**
- * Runs the manual's Python example of tickets in a real Celery. Jobs and their retries go to a queue
+ * Runs the manual's example of tickets in a real Celery. Jobs and their retries go to a queue
  * that no worker reads, so the test decides when and how often each message is delivered.
  */
 import type { Test } from 'tap';
