@@ -1,4 +1,4 @@
-# Publishes a release from its tag. docs/internals/releasing.md lists its variables and secrets.
+# Publishes a release from its tag. docs/CONTRIBUTING.md lists its variables and secrets.
 # After a partial failure, run the failed jobs again: each skips what is already published.
 name: Release
 

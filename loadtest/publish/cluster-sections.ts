@@ -57,7 +57,7 @@ function probeSentences(attempts: readonly Attempt[]): string {
   const speed = spreadOf(speeds);
   const unprobed = attempts.length - speeds.length;
   const lack = unprobed === 0 ? '' : ` The probe’s reading was not kept for ${unprobed} more.`;
-  return `A [probe](internals/performance.md#the-sustained-rate) ran beside each round. If it saw
+  return `A probe ran beside each round. If it saw
 the machine stall for ${STALL_MS_MAX} ms, or lose ${STOLEN_PERCENT_MAX} % of its time to the host,
 the round was repeated, whatever its result and at most ${REPEATS_MAX} times. That happened to
 ${repeated} of ${speeds.length} rounds.${lack} One core computed CRC-32 at

@@ -40,7 +40,7 @@ export function failoverSection({ runs: { network, failover, snapshot } }: Resul
     '## Failover',
     `A process that is killed closes its connections at once, but a machine that vanishes says
 nothing. To measure both, each server and client ran in a network namespace of its own, on an
-[emulated network](internals/performance.md#the-network) with round trips of 1 ms. A client took
+emulated network with round trips of 1 ms. A client took
 and released a lock in a loop, and the table has the longest time in which it finished none. Other
 clients held leases of ${ttls} s meanwhile.`,
     table([...head, 'leases lost in any round'], rows),

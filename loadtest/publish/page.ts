@@ -86,7 +86,7 @@ function methodSection({ runs, machine }: Results): string[] {
     '## Measure it yourself',
     `\`npm run bench:publish\` measures everything above and rewrites this page. It takes up to two
 hours, needs root, and names the programs that it needs. It runs these commands, each of which also
-works alone. [Performance](internals/performance.md#benchmark-method) describes their method.`,
+works alone. \`loadtest/README.md\` describes their method.`,
     ['```', ...commands, `npm run bench -- ${sustainedFlags('RATE')}`, '```'].join('\n'),
     `The machine had ${machine.memory_gib} GiB and Linux ${machine.kernel}. Its
 disk did ${formatRange(syncs) || format(syncs.median)} flushed appends a second.`,

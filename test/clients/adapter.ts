@@ -1,4 +1,4 @@
-/** The suite's end of the adapter protocol, which docs/internals/conformance.md describes. */
+/** The suite's end of the adapter protocol, which README.md describes. */
 import { spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';

@@ -1,5 +1,5 @@
 /**
- * The examples of docs/internals/extending.md compile, and work in the client, HTTP and the CLI.
+ * The examples of docs/CONTRIBUTING.md compile, and work in the client, HTTP and the CLI.
  */
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -16,14 +16,14 @@ import { HttpClient } from './harness/http-client.js';
 import { buildNodeImage } from './harness/node-image.js';
 import { waitFor } from './harness/wait-for.js';
 
-const PAGE = readFileSync(projectFile('docs/internals/extending.md'), 'utf8');
+const PAGE = readFileSync(projectFile('docs/CONTRIBUTING.md'), 'utf8');
 const LONG_MS = 600_000;
 /** The feature level that the examples name. */
 const LEVEL = Number(/level: (\d+)/.exec(PAGE)?.[1]);
 
 /** One patch for each hunk of the diff blocks below a heading. */
 function patchesOf(heading: string): Patch[] {
-  const section = PAGE.split(`\n## ${heading}\n`)[1]!.split('\n## ')[0]!;
+  const section = PAGE.split(`\n### ${heading}\n`)[1]!.split('\n#')[0]!;
   return [...section.matchAll(/```diff\n--- src\/(\S+)\n(.*?)\n```/gs)].flatMap(([, file, body]) =>
     body!.split('\n@@\n').map((hunk) => {
       const without = (sign: string) =>

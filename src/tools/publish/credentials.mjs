@@ -7,7 +7,7 @@ import { tryMaven } from './maven.mjs';
 import { need, ReleaseError, repository, version } from './settings.mjs';
 import { checkedFiles, npmPackages } from './steps.mjs';
 
-const FIRST_RELEASE = 'see "Before the first release" in docs/internals/releasing.md';
+const FIRST_RELEASE = 'see "Before the first release" in docs/CONTRIBUTING.md';
 
 /** @type {(url: string | URL, init?: RequestInit) => Promise<Response>} */
 async function ask(url, init) {
