@@ -35,7 +35,7 @@ t.test(
 );
 
 t.test('a repeat that is answered otherwise is a violation', { timeout: RUN_MS_MAX }, async (t) => {
-  const find = 'answerStored(state, slot, outcome);';
+  const find = 'answerStored(state, results.load(slot), outcome);';
   const replace = `${find}\n  outcome.entryTime += 1;`;
   const file = 'core/locks/dedup/requests.ts';
   const nodeProgram = buildNodeImage(t, 'chaos-repeat', [{ file, find, replace }]);
