@@ -106,8 +106,8 @@ same way when their callers share them. HTTP without
 [batches](reference/http.md#batches) sends one operation at a time on each connection. The leader
 then pays for a read and a write for every operation, as it does with many separate clients:`,
     table(['connections, one request in flight on each', 'operations/s', 'p99, ms'], callers),
-    `A node with four cores or more starts [I/O threads](operations/network.md#io-threads) to take
-that work from its main thread. None ran here. **That default has not been measured on four
+    `A node with four cores or more starts [I/O threads](operations/configuration.md#io-threads)
+to take that work from its main thread. None ran here. **That default has not been measured on four
 cores.**`,
   ];
 }

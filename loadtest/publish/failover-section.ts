@@ -44,7 +44,8 @@ emulated network with round trips of 1 ms. A client took
 and released a lock in a loop, and the table has the longest time in which it finished none. Other
 clients held leases of ${ttls} s meanwhile.`,
     table([...head, 'leases lost in any round'], rows),
-    `Most of that time is the election. Holdfast’s [election timeout](operations/network.md#timers)
+    `Most of that time is the election. Holdfast’s
+[election timeout](operations/configuration.md#timers)
 is 300 ms by default, and etcd’s is 1 s. The last row gives etcd the same timeout and heartbeat.
 Its client has no timeout of its own, so each of its calls was given two election timeouts.`,
     `The cluster itself serves again earlier than its clients notice. On loopback, the leader was

@@ -37,7 +37,7 @@ export const keyCommands: readonly CommandSpec[] = [
     summary: 'write a new master key to a file',
     details:
       'The key is 32 random bytes in hexadecimal. Only the owner can read the file, and an ' +
-      'existing file is never overwritten. See docs/operations/encryption.md.',
+      'existing file is never overwritten. See docs/operations/security.md.',
     arguments: [{ name: 'FILE', summary: 'the file to create', isRequired: true }],
     options: [],
     examples: [{ args: 'key generate master.key', description: 'a key for --encryption-key-file' }],

@@ -165,8 +165,8 @@ export function constantsPage(): string[] {
     '## Settings',
     'Settings are replicated. Set them at bootstrap with `--setting NAME=VALUE`, or later with ' +
       '`holdfast settings set`. [Semantics](semantics.md) describes their effects. Two more can ' +
-      'be set only later: [`tls`](../operations/tls.md) and ' +
-      '[`sessionResultsMax`](quotas.md#without-quotas).',
+      'be set only later: [`tls`](../operations/security.md) and ' +
+      '[`sessionResultsMax`](../operations/quotas.md#without-quotas).',
     settingsTable(),
     '## Limits',
     'Limits are fixed in each version. Those of the protocol come first, then those of each part.',

@@ -187,7 +187,7 @@ export function commandsPage(): string[] {
     'While [authentication](../operations/security.md) is on, each command needs its verb.',
     verbTable(),
     '## Costs',
-    'Under a [`rate` quota](quotas.md#what-a-request-costs), a request costs the ' +
+    'Under a [`rate` quota](../operations/quotas.md#what-a-request-costs), a request costs the ' +
       'sum of the units that its command lists, and at least 1. A fixed cost is 1.',
     costTable(),
     '## Commands that any node answers',
