@@ -1,4 +1,4 @@
-/** The checks of an acquire, in order, in the naive machine (docs/reference/semantics.md). */
+/** The checks of an acquire, in order, in the naive machine (test/model/README.md). */
 
 import { WAIT_UNLIMITED_MS } from '../../src/limits.js';
 import { OutcomeCode } from '../../src/schema/errors.js';

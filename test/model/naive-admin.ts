@@ -1,5 +1,5 @@
 /**
- * The admin commands and the membership event of the naive machine (docs/reference/semantics.md).
+ * The admin commands and the membership event of the naive machine (test/model/README.md).
  */
 
 import { CommandKind } from '../../src/schema/commands.js';

@@ -1,6 +1,6 @@
 /**
  * The checks, in order, and the effect of each command in the naive machine
- * (docs/reference/semantics.md).
+ * (test/model/README.md).
  */
 
 import { PRINCIPAL_CLUSTER } from '../../src/core/locks/command.js';

@@ -1,6 +1,6 @@
 /**
- * A second lock machine, written only from docs/reference/semantics.md to be
- * obviously correct. It searches plain arrays, and shares nothing with src/core/locks but the
+ * A second lock machine, written only from docs/reference/semantics.md and test/model/README.md to
+ * be obviously correct. It searches plain arrays, and shares nothing with src/core/locks but the
  * command and outcome codes.
  */
 

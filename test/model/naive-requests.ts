@@ -1,6 +1,6 @@
 /**
  * Request ids in the naive machine: whether a request is new, a replay, or refused before its
- * command runs (docs/reference/semantics.md).
+ * command runs (test/model/README.md).
  */
 
 import { CommandKind } from '../../src/schema/commands.js';

@@ -102,7 +102,7 @@ export class History {
 const QUEUED = 1;
 const LIMIT = 21;
 const BAD_REQUEST = 23;
-/** Refusals that an entry decides and does not store: docs/reference/semantics.md, Request ids. */
+/** Refusals that an entry decides and does not store: test/model/README.md, Request ids. */
 const NOT_STORED = new Set([16, 18, 19, 22]);
 
 /** True for an answer that becomes the result of its request id. */

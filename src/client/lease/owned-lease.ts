@@ -256,7 +256,7 @@ export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
 
   /**
    * The session was renewed in the entry stamped `sample.clusterTimeMs`. A lease that was overdue
-   * by its own TTL had ended before (docs/reference/semantics.md, SessionRenew).
+   * by its own TTL had ended before (docs/reference/semantics.md, Sessions).
    */
   onSessionRenewed(sample: Sample, sessionDeadlineMs: number): void {
     if (sample.clusterTimeMs >= this.hold.deadlineMs) {

@@ -1,5 +1,5 @@
 /**
- * Decides whether a new wait would close a cycle of owners (docs/reference/semantics.md). It
+ * Decides whether a new wait would close a cycle of owners (test/model/README.md). It
  * follows the chain of holders, which settles most cases, and leaves the rest to dependents.ts.
  */
 import { linkAt } from '../../../collections/slot-list.js';

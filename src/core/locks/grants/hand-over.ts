@@ -1,6 +1,6 @@
 /**
  * Grants locks to their waiters in commit order, in the entry that frees them (I7), and expires
- * what is overdue on a lock before a command reads it. docs/reference/semantics.md has the order.
+ * what is overdue on a lock before a command reads it. test/model/README.md has the order.
  */
 import { assert } from '../../../collections/assert.js';
 import { finishPending } from '../dedup/storing.js';

@@ -79,7 +79,7 @@ t.test('unanswered sequences fill the window', (t) => {
   t.end();
 });
 
-/** The table of one session as docs/reference/semantics.md has it, for sequences alone. */
+/** The table of one session as test/model/README.md has it, for sequences alone. */
 class Table {
   floor = 0;
   readonly entries = new Map<number, 'pending' | 'final' | 'acknowledged'>();
