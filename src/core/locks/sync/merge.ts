@@ -9,6 +9,13 @@
  *   (`holdsFor`).
  * - From feature level 12, no fact keeps a value that refers to a removed record (removals.ts).
  *
+ * Two changes are concurrent if neither had seen the other:
+ * - Of concurrent writes of one fact, one that narrows access wins, and otherwise the last in the
+ *   journal's order. Concurrent changes that each allow only one kind of login thus leave none.
+ * - The copies of one request count as one change. A copy that found nothing to change is no copy.
+ * - A shard that has only the copy of a revocation that had not seen a write discards that write
+ *   until the other copy arrives. A principal that the write created loses its leases there.
+ *
  * Each write is visited a fixed number of times, and the caller may pause between two visits.
  */
 import { assert } from '../../../collections/assert.js';
