@@ -62,6 +62,9 @@ export const LEVEL_12_COMMIT = 'b31b206118d9727020c974a67adfddac150f30b0';
 /** Version 0.6.0: feature level 12. */
 export const VERSION_0_6_COMMIT = '587fc54be27316ccc91dfa028585ab3b811976f2';
 
+/** It has the formats of release 0.7.0, with feature level 13. */
+export const LEVEL_13_COMMIT = '90e6b30881a833d7078a47ac268c5dec693f227a';
+
 export const LAST_RELEASE_COMMIT = VERSION_0_6_COMMIT;
 
 /** The feature level of the last release. The current code has this level or a higher one. */

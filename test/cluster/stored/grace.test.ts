@@ -1,13 +1,14 @@
 /** A cluster that a release has restored keeps its grace period and its waiter in this build. */
 import t from 'tap';
 import { connect } from '../../../src/client/index.js';
+import { FEATURE_LEVEL_JUMP } from '../../../src/wire/disk/entry.js';
 import { waitFor } from '../harness/wait-for.js';
 import { GRACE_RELEASES, type GraceContents } from './archives.js';
 import { PATIENT, Unpacked } from './unpacked.js';
 
 const WHY = { actor: 'test', reason: 'the old holders have stopped' };
 
-for (const { name } of GRACE_RELEASES) {
+for (const { name, level } of GRACE_RELEASES) {
   t.test(`the grace period of ${name} lasts until it is shortened`, async (t) => {
     const stored = new Unpacked<GraceContents>(t, `grace-${name}`);
     const { endpoints } = await stored.start('data');
@@ -18,6 +19,7 @@ for (const { name } of GRACE_RELEASES) {
     t.ok(revision > stored.contents.above, 'the counter has kept the bump of the restore');
     const holderOf = async () => (await client.get('wanted', PATIENT)).holder;
     const { token } = await waitFor('the grant to the waiter', holderOf, PATIENT.deadlineMs);
-    t.equal(token, revision + 1);
+    if (level < FEATURE_LEVEL_JUMP) t.equal(token, revision + 1);
+    else t.ok(token > revision, 'the counter may also jump before the first grant');
   });
 }

@@ -18,6 +18,7 @@ export const RELEASES: readonly Release[] = [
   { name: '0.4.0', commit: commits.VERSION_0_4_COMMIT, level: 11 },
   { name: '0.5.0', commit: commits.VERSION_0_5_COMMIT, level: 11 },
   { name: '0.6.0', commit: commits.VERSION_0_6_COMMIT, level: 12 },
+  { name: '0.7.0', commit: commits.LEVEL_13_COMMIT, level: 13 },
 ];
 
 /** The named release and all later ones. */

@@ -24,6 +24,7 @@ import {
   BARRIER,
   type GuardName,
   hasRowTrigger,
+  hasTodaysSchema,
   keepsSharedMark,
   READER_TOKEN,
   type Recording,
@@ -32,6 +33,7 @@ import {
 } from './recordings.js';
 
 const PATIENT = { stallMsMax: 600_000 };
+const OLD_TRIGGER = /accepts a reader's write/;
 
 const teardown = new Teardown();
 t.teardown(() => teardown[Symbol.asyncDispose]());
@@ -100,11 +102,12 @@ t.test('PostgreSQL', async (t) => {
     await t.rejects(run(writer(WRITER_TOKEN - 1)), { code: 'STALE_TOKEN' });
     await t.resolves(run(reader(WRITER_TOKEN)));
     const schema = keepsSharedMark(release) ? /earlier release/ : /readers are not protected/;
-    matchExactly(t, await guard.weaknesses(), [/fsync/, /accepts a reader's write/, schema]);
+    const [ofTriggers, ofSchema] = hasTodaysSchema(release) ? [[], []] : [[OLD_TRIGGER], [schema]];
+    matchExactly(t, await guard.weaknesses(), [/fsync/, ...ofTriggers, ...ofSchema]);
 
     t.comment('after the migration, the role needs no new grant, and the triggers stay');
     await new PostgresGuard(owner, PATIENT).migrate();
-    matchExactly(t, await guard.weaknesses(), [/fsync/, /accepts a reader's write/]);
+    matchExactly(t, await guard.weaknesses(), [/fsync/, ...ofTriggers]);
     await checkLock(t, release, guard, run, 2);
     await checkBarrier(t, run);
     const checkTrigger = async (fence: Fence, update: string) => {

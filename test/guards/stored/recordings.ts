@@ -34,6 +34,11 @@ export function hasRowTrigger(release: Release): boolean {
   return releasesFrom('0.6.0').includes(release);
 }
 
+/** True if PostgreSQL's schema and triggers need no update. */
+export function hasTodaysSchema(release: Release): boolean {
+  return releasesFrom('0.7.0').includes(release);
+}
+
 export function fileOf(guard: GuardName, release: Release): string {
   return projectFile(`test/guards/stored/${guard}-${release.name}.gz`);
 }

@@ -109,7 +109,8 @@ const sqlite: Recorder = async (release, teardown) => {
 const proxy: Recorder = async (release, teardown) => {
   const file = path.join(teardown.directory(), 'marks.sqlite');
   const database = new DatabaseSync(file);
-  const { WriteProxy } = await releasedGuards(release.commit);
+  const { SqliteGuard, WriteProxy } = await releasedGuards(release.commit);
+  new SqliteGuard(database);
   // No request is sent, so nothing dials the upstream.
   const started = await WriteProxy.start(
     { upstream: 'http://127.0.0.1', database },

@@ -38,6 +38,8 @@ async function fill(client: Client): Promise<Lease[]> {
     await client.acquire('held/limited', { ...alone, ...holds }),
     await client.acquireAll(['held/set-1', 'held/set-2'], alone),
   );
+  await client.acquire('held/pool', { ...alone, mode: 'semaphore', capacity: 4 });
+  await (await client.elect('held/election', 'first', alone)).proclaim('second');
   const lease = await client.acquire('delayed', { ...alone, lockDelayMs: LONG.ttlMs });
   await lease.release({ unfinished: true });
   await client.auth.setIssuer('ci', { ...TERMS, jwks: new TestIssuer().jwks }, WHY);
