@@ -54,9 +54,9 @@ export function featuresSection({ runs }: Results): string[] {
   return [
     '## Features',
     `This table shows what a feature costs beside a plain lock. It counts **uses a second**, and one
-use of a lock is two operations. The command had ${manyCallersOf('command')} callers, and every other
-interface had ${many}. All rounds ran on the same nodes. A cell is empty if that case was not
-measured.`,
+use of a lock is two operations. The command had ${manyCallersOf('command')} callers, and every
+other interface had ${many}. All rounds ran on the same nodes. A cell is empty if that case was
+not measured.`,
     table(['feature', ...clients.map((client) => TITLES[client])], [alone, ...rows]),
     'Under a guard, the store takes most of the time. These writes came from TypeScript.',
     table(['uses a second', '1 caller', `${many} callers`], writes),

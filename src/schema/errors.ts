@@ -91,7 +91,7 @@ const MACHINE_ERRORS = {
     'final',
     'none',
     409,
-    'The lock is in use with another mode or capacity.',
+    'The lock is in use with another mode, or below feature level 13 with another capacity.',
     [
       needed('capacity', 'uint', 'its capacity; 0 when it is no semaphore', { from: 'capacity' }),
       NAME_INDEX,

@@ -92,7 +92,7 @@ public final class LockOptions {
    * {@return options that use the lock as a semaphore}
    *
    * @param permits how many permits to take
-   * @param capacity how many the semaphore has; all its users must give the same number
+   * @param capacity how many the semaphore has; the least number of all its holders counts
    */
   public LockOptions withPermits(int permits, int capacity) {
     if (permits < 1 || permits > capacity || capacity > 1_000_000) {
