@@ -26,6 +26,8 @@ import { checkWatch, type WatchItem, type WatchOptions } from './streams/watch.j
  * The locks under a prefix. Arguments, reads and events have relative names. `lease.name`, errors
  * and the cluster have the full ones. It ends with its client, and it is not access control.
  *
+ * No environment variable sets a prefix, because a process that lacked it would take other locks.
+ *
  * @example
  * const staging = client.namespace('staging/');
  * await staging.withLock('reports/daily', (lease) => writeReport(lease.token));

@@ -72,7 +72,7 @@ export interface AcquireOptions {
   readonly mode?: LockMode;
   /** Semaphore: how many permits to take, 1 … capacity; default 1. */
   readonly permits?: number;
-  /** Semaphore: how many permits it has, 1 … 1,000,000. All its users must give the same. */
+  /** Semaphore: how many permits it has, 1 … 1,000,000. The least of all its holders counts. */
   readonly capacity?: number;
   /**
    * Who acquires, for deadlock detection: 1 … 128 bytes without control characters. Absent: that of
@@ -126,7 +126,7 @@ export interface AcquireOptions {
 export interface SemaphoreOptions extends AcquireOptions {
   /** Takes permits instead of the whole lock. */
   readonly mode: 'semaphore';
-  /** How many permits it has, 1 … 1,000,000. All its users must give the same. */
+  /** How many permits it has, 1 … 1,000,000. The least of this and all holders' counts. */
   readonly capacity: number;
 }
 

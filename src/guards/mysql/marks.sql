@@ -19,6 +19,9 @@
 -- 4. A transaction that the guard refuses cannot write until it ends, also by an implicit commit.
 -- 5. The trigger passes only the session that was the last to be admitted for its lock, and only
 --    if it was admitted as a writer.
+--
+-- Invariant 4 does not hold if the server rejects or interrupts the CALL itself, or in an XA
+-- transaction. The rollback also removes the caller's savepoints.
 
 -- A procedure runs with the sql_mode of its creation, whatever the caller's is.
 SET @holdfast_sql_mode = @@sql_mode, sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION';

@@ -99,6 +99,9 @@ class Namespace(CoreOwner):
 
         The outer lease must have all the names, and be exclusive unless the inner block is shared.
         A semaphore cannot be reentrant. The other arguments and errors are those of `acquire`.
+
+        Use it directly in a `with` statement. If a signal's exception skips its exit, the lock
+        stays held when a variable refers to it, or when an `ExitStack` has entered it.
         """
         return Lock(self, name, {"wait": wait, "reentrant": reentrant, "options": options})
 
@@ -118,6 +121,7 @@ class Namespace(CoreOwner):
         None. If the function has a keyword-only parameter `lease`, that gets the lease.
 
         With `skip_if_busy`, `wait` is 0 by default. The other arguments are those of `lock`.
+        Write the braces of a shard tag twice.
 
         A value in the template gives the text that `str.format` gives, so 1 and 1.0 are two locks.
         A call raises `BadRequest` if that text has an object's address, or a set or mapping with
@@ -201,7 +205,8 @@ class Namespace(CoreOwner):
         """Run `work` whenever this caller leads, and stand again after a loss or an outage.
 
         The work must return soon after `leadership.lost` is set. If it returns while it leads, this
-        resigns and returns its result. `wait` limits each wait for the leadership.
+        resigns and returns its result. `wait` limits each wait for the leadership. If the work
+        raises an exception other than the client's, this does not stand again.
         """
         if not callable(work) or is_async(work) or inspect.isgeneratorfunction(work):
             raise BadRequest("the work must be a plain function; holdfast.aio runs coroutines")

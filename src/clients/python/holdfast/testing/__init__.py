@@ -22,7 +22,10 @@ __all__ = ["FakeNode"]
 
 
 class FakeNode:
-    """A node that keeps its locks in memory and serves real clients. Close it, or use `with`."""
+    """A node that keeps its locks in memory and serves real clients. Close it, or use `with`.
+
+    Its methods work only in the process that created it. A forked child can use its clients.
+    """
 
     def __init__(self) -> None:
         self._server = Server()

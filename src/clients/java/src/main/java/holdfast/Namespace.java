@@ -190,6 +190,9 @@ public sealed class Namespace permits HoldfastClient {
    * the lock until its own stage ends. If that stage is cancelled or times out, the work may still
    * run. The lease is then lost, and its lock stays taken for one TTL and the lock delay.
    *
+   * <p>Inside {@code thenCompose}, Java does not pass a timeout on, so the work may still start
+   * later. {@code withWait} limits that.
+   *
    * @param <T> the result of the work
    * @param name the name of the lock
    * @param options its mode, TTL, wait and so on
