@@ -1,4 +1,12 @@
-/** One chaos run: real nodes under injected faults, with clients that record a history. */
+/**
+ * One chaos run: real nodes under injected faults, with clients that record a history.
+ *
+ * Two faults never harm the process or disk of one node at once. A run omits disabled names,
+ * sessions that an operator ends, guard reports, `not_after`, several tenants, mismatched ids, the
+ * fsync watchdog and ENOSPC. With shards, it neither replaces members, cuts the links between
+ * shards, nor watches. With shards, and on names that are also taken as shared, only `holdfast
+ * verify` and Porcupine check the holders.
+ */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { constants } from 'node:os';
 import path from 'node:path';

@@ -1,6 +1,11 @@
 /**
  * Reads the file that stores a user's profiles: for each cluster, the flags with which commands
  * reach it. It holds the paths of keys and tokens, and never their contents.
+ *
+ * A mistake in one profile stops only the commands that would use it. A default that names no
+ * profile stops those that name neither a profile nor endpoints. A file that cannot be read or
+ * parsed stops all but those that name only endpoints, and one that is not UTF-8 stops those too.
+ * Nothing stops a command with `--profile none`.
  */
 
 import fs from 'node:fs';

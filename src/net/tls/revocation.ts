@@ -1,6 +1,11 @@
 /**
  * Reads certificate revocation lists (RFC 5280 §5). OpenSSL's own check is not used: it needs a
  * current list of every CA, so one late list would stop the cluster, and it ends no connection.
+ *
+ * A CA needs no list. A list belongs to the CA whose name it has (distinguished-name.ts). If no
+ * known CA has that name, its signature is not checked and the node warns, but it still applies to
+ * an intermediate that callers present. Delta and indirect lists are read as complete ones. Once
+ * anything is revoked, trust.ts refuses a chain whose path it cannot determine.
  */
 import { constants, createHash, verify, type X509Certificate } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';

@@ -1,6 +1,10 @@
 /**
  * A drill's recovery record, as JSON and as text: the timeline, the checks, and whether the service
  * recovered.
+ *
+ * In the JSON, `projection_checkpoint` is how far the audit stream was read, `retry_policy` how and
+ * how often clients retried, and `owner` the final holder or null. `last_durable_revision` and
+ * `state` are null if the nodes disagree.
  */
 
 import { RETRY_BACKOFF_MS, RETRY_BACKOFF_MS_MAX, RETRY_SHARE } from '../../client/bounds.js';

@@ -2,6 +2,10 @@
  * Compares success rate, p99 latency and lag before and after a drill, with a tolerance of 10 %.
  * Times closer than GRAIN_MS count as equal, because timers and scheduling vary that much on a busy
  * machine.
+ *
+ * The baseline is the worst of several windows before the fault, and one window after it that is
+ * within the tolerance counts as recovery (run-scenario.ts). So a drill finds a service that stays
+ * slow, but no small regression.
  */
 
 /** One acquire or release of the background load. Times come from performance.now(). */

@@ -1,6 +1,10 @@
 /**
  * Serves `relay`, with which a client that cannot reach the leader asks a follower to pass its
  * connection on. The follower then only copies bytes, and the leader authenticates the caller.
+ *
+ * A refusal is NO_QUORUM without a leader, NOT_LEADER if the leader is out of reach, and OVERLOADED
+ * or LIMIT `connections` if the node or the caller has too many relays. It is BAD_REQUEST if
+ * another request is open, or for a relayed connection, a member or a WebSocket.
  */
 import { assert } from '../../collections/assert.js';
 import { ErrorCode } from '../../schema/errors.js';

@@ -2,6 +2,8 @@
  * A backup directory: BACKUP.json plus a snapshot's MANIFEST and chunks, and KEYS if they are
  * encrypted. A backup is verified by restoring it as a starting node would, and comparing the
  * digest.
+ *
+ * In a mount point, a backup is complete once its BACKUP.json has appeared.
  */
 
 import fs from 'node:fs';

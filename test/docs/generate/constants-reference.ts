@@ -164,8 +164,9 @@ export function constantsPage(): string[] {
     '# Settings, limits and constants',
     '## Settings',
     'Settings are replicated. Set them at bootstrap with `--setting NAME=VALUE`, or later with ' +
-      '`holdfast settings set`. [Semantics](semantics.md) describes their effects. Two more can ' +
-      'be set only later: [`tls`](../operations/security.md) and ' +
+      '`holdfast settings set`. [Semantics](semantics.md) describes their effects. Three more ' +
+      'can be set only later: [`tls`](../operations/security.md), ' +
+      '[`encryption`](../operations/security.md#turn-encryption-on) and ' +
       '[`sessionResultsMax`](../operations/quotas.md#without-quotas).',
     settingsTable(),
     '## Limits',

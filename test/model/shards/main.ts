@@ -1,4 +1,10 @@
-/** Explores the named scenes of the model of shards, or all, and then their planted errors. */
+/**
+ * Explores the named scenes of the model of shards, or all, and then their planted errors.
+ *
+ * The model has one slot and one row in transit, and omits waiters, pauses, watches and clock
+ * drift. Only one rejoin or removal runs at a time, and never with a second prefix. Removals and
+ * prefixes are explored with two shards, and no scene has both a removal and a restore.
+ */
 import { explore } from './explore.js';
 import { ERRORS, SCENES, type Setup } from './scenes.js';
 

@@ -1,6 +1,9 @@
 /**
  * One seed of the simulation with shards. A cluster under load gets further shards, and a theme's
  * script changes them under faults. After a rejoin and a sync, every name must be served.
+ *
+ * It omits HTTP, released clients, changes of membership, disk faults and the fetching of
+ * snapshots. It restores a state without backup files, and never one from before a `shard add`.
  */
 import { crc32 } from 'node:zlib';
 import { FEATURE_LEVEL_FLOOR } from '../../../src/schema/commands.js';

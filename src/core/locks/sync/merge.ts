@@ -12,6 +12,8 @@
  * Two changes are concurrent if neither had seen the other:
  * - Of concurrent writes of one fact, one that narrows access wins, and otherwise the last in the
  *   journal's order. Concurrent changes that each allow only one kind of login thus leave none.
+ * - A merge may exceed a bound that each shard kept, such as a principal's tokens. Only a role's
+ *   size is never exceeded: the rule that does not fit shows as a difference.
  * - The copies of one request count as one change. A copy that found nothing to change is no copy.
  * - A shard that has only the copy of a revocation that had not seen a write discards that write
  *   until the other copy arrives. A principal that the write created loses its leases there.

@@ -2,6 +2,9 @@
  * Chooses the proxy for a URL from HTTPS_PROXY, HTTP_PROXY and NO_PROXY. proxy-from-env would
  * silently change a node's route: it ignores HTTP_PROXY for HTTPS, and in NO_PROXY it matches
  * neither `10.0.0.0/8` nor the subdomains of `corp.example`.
+ *
+ * The first variable that is set counts. NO_PROXY has entries between commas or spaces, and no name
+ * is resolved to compare it with them.
  */
 import { BlockList, isIP } from 'node:net';
 import { isLoopback } from '../../../net/dial.js';
