@@ -57,6 +57,7 @@ def real_values(route):
         "request_id": request_id,
         "request_ids": [request_id],
         "lease_id": lease.get("lease_id"),
+        "fencing_token": lease.get("fencing_token"),
         "session_id": session.get("session_id"),
         "secret": session.get("secret"),
         SECRET: session.get("secret"),
