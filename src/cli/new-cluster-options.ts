@@ -154,7 +154,7 @@ export function newClusterLines(cluster: NewCluster, options: NewClusterOptions)
     `cluster    ${clusterId}, a new one, at index ${index}`,
     `tokens     above ${revision}; the restored state had ${revisionBefore}`,
     `grace      nothing is granted for ${wait} after the ${shard ? 'rejoin' : 'start'}`,
-    `           you can shorten that to ${estimate}, if no longer lease can be running`,
+    `           you can shorten that to ${estimate}, unless a lease may last longer`,
     `           ${MINIMUM_HOLDS}`,
     ...(cluster.tokenFile === null ? [] : [access]),
     ...directories.map((directory) => `folder     ${directory}`),
