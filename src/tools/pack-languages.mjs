@@ -112,8 +112,14 @@ function packPython(output, name, sourceUrl) {
   }
   // With a fixed time, the same sources give the same bytes.
   const env = { ...process.env, SOURCE_DATE_EPOCH: '1577836800' };
-  const words = ['-c', BUILD_PYTHON, path.resolve(output)];
-  return execFileSync(python, words, { cwd, env, encoding: 'utf8' }).trim().split(' ');
+  const built = temporaryDirectory();
+  const words = ['-c', BUILD_PYTHON, built];
+  const names = execFileSync(python, words, { cwd, env, encoding: 'utf8' }).trim().split(' ');
+  // flit leaves the wheel with the private mode of a temporary file. A new file follows the umask.
+  for (const name of names) {
+    fs.writeFileSync(path.join(output, name), fs.readFileSync(path.join(built, name)));
+  }
+  return names;
 }
 
 /**

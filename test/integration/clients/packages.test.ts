@@ -51,6 +51,11 @@ const release = scratchDirectory(t);
 await run(projectRoot, [...PACK, release]);
 const url = (await Cluster.start({ test: t, nodes: 1 })).httpUrl(1);
 
+t.test('the wheel can be read by whoever can read the source package', async (t) => {
+  const [wheel, source] = [WHEEL, SOURCE].map((name) => statSync(path.join(release, name)).mode);
+  t.equal(wheel, source);
+});
+
 for (const [name, words] of Object.entries({
   'the wheel': ['--no-index', path.join(release, WHEEL)],
   'the source package': [path.join(release, SOURCE)],
