@@ -50,15 +50,18 @@ require_level() {
   exit 1
 }
 
-# Lets the new version check the files of each node that runs on a host, with the unit's variables.
-# Node reads the variables, because a shell would run the second word of an unquoted value.
+# Lets the new version check the files of each node that runs on a host, with that node's variables
+# and limit on open files. Node reads the variables, because a shell would run the second word of
+# an unquoted value.
 check_on() {
   # shellcheck disable=SC2016 # The machine's shell expands this.
   ssh "$1" 'trap "sudo rm -rf holdfast-check" EXIT
     sudo touch /etc/default/holdfast && sudo npm install -g ./holdfast-new.tgz --prefix holdfast-check || exit
     for file in $(sudo ls /etc/holdfast); do
-      [ "${file%.yaml}" != "$file" ] && systemctl is-active --quiet "${file%.yaml}" || continue
-      sudo node --env-file=/etc/default/holdfast holdfast-check/bin/holdfast \
+      [ "${file%.yaml}" != "$file" ] || continue
+      pid=$(systemctl show -p MainPID --value "${file%.yaml}") && [ "$pid" != 0 ] || continue
+      files=$(sudo prlimit --pid "$pid" --nofile --output HARD --noheadings --raw) || exit
+      sudo prlimit --nofile="$files" node --env-file=/etc/default/holdfast holdfast-check/bin/holdfast \
         serve --config "/etc/holdfast/$file" --check > /dev/null || exit
     done'
 }

@@ -68,7 +68,7 @@ case "$(basename "$0") $*" in
   'systemctl disable --now '*) stop && /bin/systemctl --root=/ disable "$3" ;;
   'systemd-notify '*) printf '%s\n' "$@" >> "$NOTIFY_SOCKET" ;;
   'systemctl daemon-reload') ;;
-  'systemctl is-active --quiet '*) is_active ;;
+  'systemctl show -p MainPID --value '*) if is_active; then cat "$state/$unit.pid"; else echo 0; fi ;;
   'systemctl link '*) /bin/systemctl --root=/ link "$2" ;;
   'systemctl start '?* | 'systemctl stop '?*) for unit in "${@:2}"; do "$1"; done ;;
   'systemctl restart '?*) for unit in "${@:2}"; do stop && start; done ;;
