@@ -52,7 +52,7 @@ await run(projectRoot, [...PACK, release]);
 const url = (await Cluster.start({ test: t, nodes: 1 })).httpUrl(1);
 
 t.test('the wheel can be read by whoever can read the source package', async (t) => {
-  const [wheel, source] = [WHEEL, SOURCE].map((name) => statSync(path.join(release, name)).mode);
+  const [wheel, source] = [WHEEL, SOURCE].map((name) => fs.statSync(path.join(release, name)).mode);
   t.equal(wheel, source);
 });
 
