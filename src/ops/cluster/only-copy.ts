@@ -1,4 +1,5 @@
 /** Tells whether a member that is about to be removed has events that no other member has. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { isHoldfastError } from '../../client/errors.js';
 import { CommandKind } from '../../schema/commands.js';
 import { auditPageOf } from '../../views/audit-json.js';
@@ -7,7 +8,10 @@ import { splitAddress } from '../../wire/client/transport.js';
 import type { ClusterOptions } from './cluster-options.js';
 import { type NodeCall, openMember } from './node-call.js';
 
-/** A member that is removed is often down, and must not delay its removal for long. */
+/**
+ * A member that is removed is often down, and must not delay its removal for long. One that answers
+ * within this time gets the whole timeout, because it may have to replay its history.
+ */
 const PATIENCE_MS = 2_000;
 
 interface Start {
@@ -32,8 +36,8 @@ async function startOf(
 ): Promise<Start | null> {
   let call: NodeCall | undefined;
   try {
-    const timeoutMs = Math.min(options.timeoutMs, PATIENCE_MS);
-    call = await openMember({ nodeId, endpoint: splitAddress(address) }, { ...options, timeoutMs });
+    const patience = sleep(PATIENCE_MS, undefined, { ref: false });
+    call = await openMember({ nodeId, endpoint: splitAddress(address) }, { ...options, patience });
     const [status] = (await call.request([CommandKind.Status])).fields as [
       { counters: Record<string, number> },
     ];
