@@ -68,6 +68,8 @@ export class Scene {
   /** A deadline that the scenario means to run out. */
   readonly shortDeadlineMs: number;
   readonly traffic: Traffic;
+  /** A scenario with much work calls this after each part, so that it does not count as hung. */
+  onProgress: () => unknown = () => undefined;
   private relays: ReturnType<typeof startRelays> | undefined;
   private readonly cleanups: (() => void)[] = [];
 

@@ -44,7 +44,7 @@ export const SCENARIOS = [
   SHORTAGES,
 ].flat();
 
-/** A scenario that takes longer hangs. */
+/** A scenario hangs if it neither ends nor reports progress for this long. */
 const SCENARIO_MS_MAX = 150_000;
 /** Scenarios mostly wait, so several run at once. */
 const LANES = 4;
@@ -54,11 +54,12 @@ export interface Outcome {
   readonly detail: string;
 }
 
-async function unlessHung<T>(work: Promise<T>): Promise<T> {
+async function unlessHung<T>(work: Promise<T>, scene?: Scene): Promise<T> {
   let timer: NodeJS.Timeout | undefined;
   const hung = new Promise<never>((_, reject) => {
     timer = setTimeout(reject, SCENARIO_MS_MAX, new Error(`no result in ${SCENARIO_MS_MAX} ms`));
   });
+  if (scene) scene.onProgress = () => timer?.refresh();
   return Promise.race([work, hung]).finally(() => clearTimeout(timer));
 }
 
@@ -127,7 +128,7 @@ export class Suite {
     await using direct = await shards.connect();
     const scene = new Scene(subject, this.clock, shards, direct);
     try {
-      await unlessHung(scenario.run(scene)).finally(() => scene.close());
+      await unlessHung(scenario.run(scene), scene).finally(() => scene.close());
       return { status: 'passed', detail: '' };
     } catch (error) {
       const { message } = error as Error;

@@ -82,6 +82,7 @@ export class ShortageRun {
       if (isRetried) await this.outlast(wave);
       codes.push(...(await wave).flatMap((code) => code ?? []));
       left -= size;
+      this.scene.onProgress();
     }
     return codes;
   }
