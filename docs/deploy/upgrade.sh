@@ -60,8 +60,9 @@ check_on() {
     for file in $(sudo ls /etc/holdfast); do
       [ "${file%.yaml}" != "$file" ] || continue
       pid=$(systemctl show -p MainPID --value "${file%.yaml}") && [ "$pid" != 0 ] || continue
-      files=$(sudo prlimit --pid "$pid" --nofile --output HARD --noheadings --raw) || exit
-      sudo prlimit --nofile="$files" node --env-file=/etc/default/holdfast holdfast-check/bin/holdfast \
+      files=$(sudo awk "/^Max open files/ { print \$5 }" "/proc/$pid/limits") || exit
+      sudo sh -c "ulimit -n $files; exec \"\$@\"" sh \
+        node --env-file=/etc/default/holdfast holdfast-check/bin/holdfast \
         serve --config "/etc/holdfast/$file" --check > /dev/null || exit
     done'
 }

@@ -105,7 +105,8 @@ async function failSteps(t: Test, upgrade: Upgrade): Promise<void> {
   await t.rejects(upgrade.follow('Prepare\n'), /is on tmpfs.*holdfast-3 is not prepared/s);
   await t.rejects(install(), /holdfast-3 is not prepared.*No node was stopped/s);
   await variables('');
-  await site.shell("ssh holdfast-3 'sudo prlimit --pid $(cat /run/units/holdfast.pid) -n700'");
+  const lower = 'sudo -u holdfast prlimit --pid $(cat /run/units/holdfast.pid) -n700';
+  await site.shell(`ssh holdfast-3 '${lower}'`);
   await t.rejects(upgrade.follow('Prepare\n'), /open files is 700.*holdfast-3 is not prepared/s);
   await site.shell('ssh holdfast-3 sudo systemctl restart holdfast');
   await waitFor('a healthy cluster', () => upgrade.nodes(), 120_000);
