@@ -41,8 +41,6 @@ function build(seed: number, size: number) {
     site.impair(node, kind);
   }
   site.pass(8);
-  // The leader learns of a recovery only from the node's next replies.
-  if ([...kinds.keys()].some((node) => hasRecovered(kinds, node))) site.pass(1);
   return { site, voters, learner, kinds };
 }
 
@@ -76,6 +74,8 @@ function trySeed(seed: number, size: number): { outcome: string; faults: string[
   const { cluster, world } = site;
   const faults: string[] = [];
   const wasGranting = site.grants(1);
+  // The leader learns of a recovery only from the node's next replies.
+  if ([...kinds.keys()].some((node) => hasRecovered(kinds, node))) site.pass(1);
   const quorums = cluster.serving()?.replica?.verdict().quorums;
   if (quorums) faults.push(...differingVerdicts(cluster, quorums));
   const step = STEPS[world.prng.below(STEPS.length)]!;
