@@ -19,8 +19,8 @@ const locked = readJson('package-lock.json').packages;
 const MODULES = 'node_modules/';
 /** Hidden files, source maps, declarations, and the tracing SDK's builds for bundlers. */
 const UNUSED = /\/\.[^/]*$|\.(map|d\.[cm]?ts)$|@opentelemetry\/(?!api\/).*\/build\/es(m|next)$/;
-/** Tests, and msgpackr's builds for browsers. */
-const UNUSED_BY_CLIENT = /[\\/]test[^\\/]*\.js$|msgpackr[\\/]dist[\\/](?!node\.cjs$)/;
+/** Manuals, tests, and msgpackr's builds for browsers. */
+const UNUSED_BY_CLIENT = /\.md$|[\\/]test[^\\/]*\.js$|msgpackr[\\/]dist[\\/](?!node\.cjs$)/;
 
 /** The names of the direct and indirect runtime dependencies at the top of node_modules. */
 export const RUNTIME = Object.keys(locked)
@@ -123,7 +123,7 @@ function clientManifest(/** @type {string[]} */ bundled) {
 export async function stageClient(directory) {
   // These need packages that a fresh clone has only just installed.
   const { importClosure } = await import('./import-closure.mjs');
-  const { default: ts } = await import('typescript');
+  const { transformSync } = await import('esbuild');
   const entries = ['client/index', 'guards/index'];
   /** @type {(file: string) => string} */
   const read = (file) => fs.readFileSync(path.join(root, file), 'utf8');
@@ -132,11 +132,11 @@ export async function stageClient(directory) {
     importClosure((file) => read(`dist/${file}`), entries, extension).map(
       (file) => `${build}/${file}`,
     );
-  // The modules lose their comments. Editors show those of the declarations.
-  const printer = ts.createPrinter({ removeComments: true });
+  // The modules lose their comments and indentation, but keep their names for stack traces.
+  // Editors show the comments of the declarations.
   for (const file of [...imported('dist', '.js'), ...imported('dist/cjs', '.js')]) {
-    const source = ts.createSourceFile(file, read(file), ts.ScriptTarget.Latest);
-    write(directory, file, printer.printFile(source));
+    const { code } = transformSync(read(file), { minifyWhitespace: true, lineLimit: 100 });
+    write(directory, file, code);
   }
   const assets = [
     'dist/guards/mysql/marks.sql',
