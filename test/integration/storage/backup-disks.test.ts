@@ -30,7 +30,8 @@ for (const shards of isIsolated(import.meta.url) ? [1, 2] : []) {
     const cluster = await startCluster(shards === 1 ? {} : { shards });
     t.teardown(() => cluster.stop());
     const backup = ['backup', '--all-shards', '--endpoints', cluster.endpoints.join(), '--to'];
-    const restore = ['restore', ...MEMBERS, ...(shards === 1 ? [] : ['--shard', 'main']), '--from'];
+    const shard = shards === 1 ? [] : ['--shard', 'main'];
+    const restore = ['restore', '--copy', ...MEMBERS, ...shard, '--from'];
     let from = '';
     for (const words of [tmpfs('size=50m'), ['--bind', scratchDirectory(t)]]) {
       from = mount(t, words);
