@@ -43,7 +43,10 @@ t.test('each command measures its steps, and erases the line before its result',
   const cases: readonly (readonly [string, RegExp])[] = [
     ['backup --to b', /^fetching the snapshot {2}\[#{20}\] {2}100% {2}(.+B) of \1$/],
     ['verify --backup b', /^loading the state .* 100%/],
-    [`restore --from b --to r ${memberArguments(3).join(' ')}`, /100% {2}3 of 3 directories$/],
+    [
+      `restore --copy --from b --to r ${memberArguments(3).join(' ')}`,
+      /100% {2}3 of 3 directories$/,
+    ],
     ['verify --folder r/node-1', /^replaying the log .* 100% {2}(\d+) of \1 entries$/],
     ['verify', /^node 1: reading the audit stream .*100% {2}4 of 4 events$/],
     [`verify --scrub --http ${new URL(cluster.httpUrl(1)).host}`, /^scrubbing the disks {2}\d/],
