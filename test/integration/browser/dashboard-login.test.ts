@@ -113,7 +113,7 @@ t.test('a principal with few verbs sees its part, and is never refused', async (
   t.strictSame(needed, ['status', 'metrics', 'inventory', 'audit', 'inventory']);
   await page.locator('#locks').getByText('jobs/new').click();
   await page.locator('#explain').getByText('Somebody holds it').waitFor();
-  t.equal(await page.locator('#lock .needs code').textContent(), 'force');
+  t.strictSame(await page.locator('#lock .needs code').allTextContents(), ['audit', 'force']);
   t.equal(await page.locator('.range').textContent(), '1–2 of 2');
   t.notMatch(await page.locator('main').textContent(), 'secret');
   await page.goto(`${base}/#/locks?lock=secret/new`);
