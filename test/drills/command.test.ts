@@ -18,7 +18,7 @@ t.test(
     t.match(out, /^paused-owner: an old owner resumes after a long pause\n/);
     t.match(out, /revision \d+ +token \d+ +A holds the lock/);
     t.match(out, /the guard refuses A: STALE_TOKEN, \d+ was shown, \d+ was seen/);
-    t.match(out, /ended: expired, by time/);
+    t.match(out, /ended: expired, for principal 1, by time/);
     t.match(out, /last durable revision +\d+/);
     t.match(out, /\ncomplete, in [\d.]+ s\n$/);
     const [name = ''] = readdirSync(directory);
