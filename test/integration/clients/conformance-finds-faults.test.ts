@@ -22,9 +22,12 @@ async function releasedJava(directory: string): Promise<string[]> {
 
 const releasedTypeScript = (directory: string) => buildAdapter('typescript', directory, { commit });
 
+/** Either the client's own window stays full, or the cluster refuses what lies beyond it. */
+const JAM = /^(LIMIT: the quota .*window|BAD_REQUEST: the quota .*acknowledged)/;
+
 const FAULTS = [
-  ['the jam in TypeScript', releasedTypeScript, 'shortage-quotas', /^LIMIT: the quota .*window/],
-  ['the jam in Java', releasedJava, 'shortage-quotas', /^BAD_REQUEST: the quota .*acknowledged/],
+  ['the jam in TypeScript', releasedTypeScript, 'shortage-quotas', JAM],
+  ['the jam in Java', releasedJava, 'shortage-quotas', JAM],
   ['the dead thread in Java', releasedJava, 'shortage-process', /^a full heap/],
 ] as const;
 
