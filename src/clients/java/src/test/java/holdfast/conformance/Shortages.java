@@ -4,30 +4,36 @@ import holdfast.HoldfastClient;
 import java.lang.reflect.Field;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.concurrent.locks.LockSupport;
 
 /** Makes the JVM run short of memory or threads. */
 public final class Shortages {
-  private static final long FULL_NANOS = 1_000_000_000;
+  private static final int FULL_TICKS = 6;
+  private static final long TICK_NANOS = 100_000_000;
   private static volatile Object[] ballast;
 
   private Shortages() {}
 
   /**
    * Keeps the heap full for several ticks of a client, and interrupts a thread unless it is null.
+   * It sleeps between its allocations, because their collections stop the client's threads too.
    */
   public static void fillHeap(Thread toInterrupt) {
+    LockSupport.parkNanos(1); // The first call needs heap to link its code.
     int size = 1 << 18;
-    for (long end = 0; size > 1 || System.nanoTime() - end < 0; ) {
+    for (int ticks = 0; ticks < FULL_TICKS; ) {
       try {
         Object[] more = new Object[size];
         more[0] = ballast;
         ballast = more;
       } catch (OutOfMemoryError full) {
-        end = size > 1 ? System.nanoTime() + FULL_NANOS : end;
-        if (size > 1 && size / 8 <= 1 && toInterrupt != null) {
-          toInterrupt.interrupt();
-        }
         size = Math.max(1, size / 8);
+        if (size == 1) {
+          if (ticks++ == 0 && toInterrupt != null) {
+            toInterrupt.interrupt();
+          }
+          LockSupport.parkNanos(TICK_NANOS);
+        }
       }
     }
     ballast = null;
