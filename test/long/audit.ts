@@ -8,14 +8,15 @@
  * the logs, one for one, and each node must tell the same from its own disk.
  * A node is started again before the next one is killed.
  */
-import { type ChildProcess, execFile, spawn } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { parseArgs, promisify } from 'node:util';
+import { parseArgs } from 'node:util';
 import { connect } from '../../src/client/index.js';
 import { Prng } from '../../src/collections/prng.js';
 import { defaultSettings } from '../../src/schema/settings.js';
+import { readStream } from '../chaos/delivered-stream.js';
 import { Cluster } from '../cluster/harness/cluster.js';
 import { type Change, differences, LogWitness } from '../cluster/harness/log-witness.js';
 import { waitFor } from '../cluster/harness/wait-for.js';
@@ -26,7 +27,6 @@ const NODE_WORDS = ['--snapshot-entries', '400', '--log-tail-entries', '20'];
 const SETTINGS = { leaseTtlMsLeast: 100, endedLeasesMax: 1_024 };
 const WORKERS = 8;
 const CATCH_UP_MS = 120_000;
-const LISTING_BYTES_MAX = 1 << 30;
 
 const { values } = parseArgs({
   options: {
@@ -37,7 +37,6 @@ const { values } = parseArgs({
 const prng = new Prng(Number(values.seed));
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
-const execute = promisify(execFile);
 const directory = mkdtempSync(path.join(tmpdir(), 'holdfast-audit-'));
 const file = path.join(directory, 'audit.jsonl');
 const cli = compiledFile('src/cli/main.ts');
@@ -120,16 +119,15 @@ function eventOf(line = '{}'): Event {
 
 /** A node that was given another's snapshot has no history before it: it tells the rest. */
 async function nodeFaults(nodeId: number, delivered: readonly string[]): Promise<string[]> {
-  const where = ['--endpoints', cluster.endpoint(nodeId)];
-  const words = [cli, 'audit', '--json', '--from', 'oldest', ...where];
-  const { stdout } = await execute(process.execPath, words, { maxBuffer: LISTING_BYTES_MAX });
-  const told = linesIn(stdout);
+  const { rows, findings } = await readStream(nodeId, cluster.endpoint(nodeId));
+  const told = rows.map((row) => JSON.stringify(row));
   const { counters } = await cluster.status(nodeId);
   const oldest = counters['oldest_audited_revision'] ?? 1;
   process.stdout.write(`node ${nodeId} tells ${told.length} events from revision ${oldest} on\n`);
   const kept = delivered.filter((line) => eventOf(line).revision >= oldest);
   const isSame = kept.every((line, at) => line === told[at]);
-  return isSame ? [] : [`node ${nodeId}: its events differ from those delivered`];
+  const faults = [...findings, ...(isSame ? [] : ['its events differ from those delivered'])];
+  return faults.map((fault) => `node ${nodeId}: ${fault}`);
 }
 
 /** What is wrong, a line each. */
