@@ -70,6 +70,8 @@ export class Scene {
   readonly traffic: Traffic;
   /** A scenario with much work calls this after each part, so that it does not count as hung. */
   onProgress: () => unknown = () => undefined;
+  /** The part of a long scenario that is under way. A failure or a hang names it. */
+  part: string | undefined;
   private relays: ReturnType<typeof startRelays> | undefined;
   private readonly cleanups: (() => void)[] = [];
 

@@ -133,8 +133,8 @@ export class Suite {
     } catch (error) {
       const { message } = error as Error;
       if (error instanceof NotApplicable) return { status: 'not applicable', detail: message };
-      const detail = error instanceof ClientError ? `${error.code}: ${message}` : message;
-      return { status: 'failed', detail };
+      const code = error instanceof ClientError ? error.code : undefined;
+      return { status: 'failed', detail: [code, scene.part, message].filter(Boolean).join(': ') };
     }
   }
 

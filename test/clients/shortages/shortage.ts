@@ -65,11 +65,10 @@ export class ShortageRun {
     const left = [...shortages];
     while (left.length > 0) {
       const [shortage] = left.splice(prng.below(left.length), 1) as [Shortage];
-      await this.survive(shortage, watch).catch((error: Error) => {
-        error.message = `${shortage.name}, with the seed ${TEST_SEED}: ${error.message}`;
-        throw error;
-      });
+      scene.part = `${shortage.name}, with the seed ${TEST_SEED}`;
+      await this.survive(shortage, watch);
     }
+    scene.part = undefined;
     await this.client.call('close', { release_all: true });
   }
 
