@@ -97,7 +97,13 @@ export class NaiveMachine {
     const isUnused = this.leases.length + this.delays.length + this.waits.length === 0;
     if (restartsGrace && (this.isInGrace || isUnused)) {
       const { leaseTtlMsGreatest: lease, sessionTtlMsGreatest: session } = this.settings;
-      this.grantsFrom = Math.max(this.grantsFrom, stamp + Math.max(lease, session) + lease);
+      const ttls = this.policies.flatMap((each) => [
+        each.ttlMsMin,
+        each.ttlMsDefault,
+        each.ttlMsMax,
+      ]);
+      const ttlMs = Math.max(lease, session, ...ttls.map((each) => each ?? 0));
+      this.grantsFrom = Math.max(this.grantsFrom, stamp + ttlMs + lease);
       this.note(this.isInGrace && !isUnused ? 'grace restarted with waiters' : 'grace restarted');
     }
     this.now = stamp;

@@ -16,7 +16,7 @@ export const openCommand: CommandSpec = {
     'A restored cluster admits only the token of its restore, and principals that were added ' +
     'since. This command lists the credentials of the backup, asks, and admits them. So first ' +
     'repeat each revocation since the backup. The token of the restore then ends.\n\n' +
-    'The cluster grants nothing until the longest lease that its settings allow has ended. The ' +
+    'The cluster grants nothing until the longest lease that it allows has ended. The ' +
     'command offers to shorten that wait to the longest lease in the backup, counted from the ' +
     'first start. It refuses while nodes or shards of the old cluster call. A restored shard is ' +
     'opened by `shard rejoin`.',

@@ -16,7 +16,8 @@ export const FEATURE_LEVEL_RESTART_GRACE = 13;
 
 /** A restarted grace period is at least the original one, as the old nodes' settings may differ. */
 export function fullGraceMs(state: MachineState): number {
-  return Math.max(restoreOf(state)?.graceMs ?? 0, allowedHoldMs(state.settings));
+  const allowedMs = allowedHoldMs(state.settings, state.access.all('policy').values());
+  return Math.max(restoreOf(state)?.graceMs ?? 0, allowedMs);
 }
 
 /** Starts the grace period of a shard that has rejoined. It may exceed that of its restore. */

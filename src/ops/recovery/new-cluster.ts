@@ -122,7 +122,8 @@ function graceWarnings({ graceMs }: NewClusterPlan, waitMs: number): string[] {
 
 async function inputsOf(plan: NewClusterPlan, mark: RestoreMark): Promise<RestoreInputs> {
   const { savedAt, revisionFloor, machine } = plan;
-  const graceMs = Math.max(mark.estimateMs, allowedHoldMs(machine.settings));
+  const allowedMs = allowedHoldMs(machine.settings, machine.access.all('policy').values());
+  const graceMs = Math.max(mark.estimateMs, allowedMs);
   const secondsNow = (): number => Math.floor(Date.now() / MS_PER_S);
   // demandClockPast would refuse a correct clock in the second in which the state was saved.
   if (secondsNow() === savedAt) await delay(MS_PER_S);

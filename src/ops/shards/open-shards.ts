@@ -4,6 +4,7 @@
  * Invariant: a restored shard admits the credentials of its backup only after it has the source's
  * revocations. It is still detached then, so it passes none of these changes on.
  */
+import type { TtlLimits } from '../../core/locks/access/policy-rules.js';
 import { allowedHoldMs } from '../../core/locks/snapshot/restored-state.js';
 import type { ShardStatus } from '../../replica/read/shard-reads.js';
 import { Commands } from '../../schema/commands.js';
@@ -11,7 +12,7 @@ import type { Settings } from '../../schema/settings.js';
 import { DETACHED_REQUEST } from '../../schema/shards/layout.js';
 import { RECOVERY_PRINCIPAL } from '../../server/security/recovery-token.js';
 import { readTrust } from '../recovery/trust-text.js';
-import { copyConfig } from './config-copy.js';
+import { copyConfig, readConfig } from './config-copy.js';
 import type { Shard, ShardSet } from './shard-set.js';
 
 interface GracePlan {
@@ -20,8 +21,9 @@ interface GracePlan {
 }
 
 async function allowedAt({ link }: Shard): Promise<number> {
-  const [answer] = await link.ask(Commands.SettingsGet, {});
-  return allowedHoldMs((answer as { settings: Settings }).settings);
+  const { config } = await readConfig(link);
+  const policies = (config.get('policy')?.values() ?? []) as Iterable<TtlLimits>;
+  return allowedHoldMs(config.get('settings')?.get('') as Settings, policies);
 }
 
 /** How long the restored shards grant nothing after they are attached. */

@@ -93,3 +93,14 @@ t.test('when all shards are lost, main owns everything after a confirmation', as
   t.equal(lease.shard, 'main');
   t.ok(lease.token > before);
 });
+
+t.test('the wait after a rejoin outlasts a policy that came after the backup', async (t) => {
+  await using client = await as(shards.token!, 'main');
+  await client.settings.set({ leaseTtlMsGreatest: 700_000, sessionTtlMsGreatest: 700_000 }, WHY);
+  await shards.json('shard', 'sync');
+  const backup = await shards.backUp('s1');
+  await client.policies.set('long/', { ttlMsMax: 7_200_000 }, WHY);
+  const { endpointList } = await shards.restore('s1', backup);
+  const { grace_ms } = await shards.rejoin('--at', endpointList, '--yes');
+  t.equal(grace_ms, 7_900_000);
+});

@@ -11,6 +11,7 @@ export const BEST_EFFORT = 'best-effort';
 
 /** The policy of each name of a request; undefined where it has none. */
 export type Policies = readonly (PolicyRecord | undefined)[];
+export type TtlLimits = Pick<PolicyRecord, 'ttlMsMin' | 'ttlMsDefault' | 'ttlMsMax'>;
 
 function refusePolicy(policy: PolicyRecord): RuleViolation | null {
   const { fencing = 'required', ttlMsMin = 0, ttlMsMax = Number.POSITIVE_INFINITY } = policy;
@@ -53,7 +54,10 @@ export function leastOf(policies: Policies, limit: (typeof POLICY_LIMITS)[number
 }
 
 /** The TTLs that all the names allow. It may be empty. */
-export function ttlRangeOf(policies: Policies, settings: Settings): Range {
+export function ttlRangeOf(
+  policies: readonly (TtlLimits | undefined)[],
+  settings: Settings,
+): Range {
   const { leaseTtlMsLeast: least, leaseTtlMsGreatest: greatest } = settings;
   let from = 0;
   let to = Number.POSITIVE_INFINITY;

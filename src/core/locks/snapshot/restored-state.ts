@@ -13,6 +13,7 @@ import { FEATURE_LEVEL_PRIMITIVES } from '../../../schema/primitives.js';
 import type { Settings } from '../../../schema/settings.js';
 import { FEATURE_LEVEL_SHARDS, type Layout } from '../../../schema/shards/layout.js';
 import { initialTable } from '../../../schema/shards/table.js';
+import { type TtlLimits, ttlRangeOf } from '../access/policy-rules.js';
 import { markRestored, type RestoreMark } from '../access/restore-mark.js';
 import { type Command, PRINCIPAL_CLUSTER } from '../command.js';
 import { enterLevel } from '../feature-levels.js';
@@ -36,16 +37,19 @@ export interface RestoreInputs extends FloorInputs {
   readonly mark?: RestoreMark;
 }
 
-/** The longest TTL that the settings allow, with the longest lock delay, in ms. */
-export function allowedHoldMs(settings: Settings): number {
+/** The longest TTL that the settings or a policy allow, with the longest lock delay, in ms. */
+export function allowedHoldMs(settings: Settings, policies: Iterable<TtlLimits>): number {
   const { leaseTtlMsGreatest, sessionTtlMsGreatest } = settings;
-  return Math.max(leaseTtlMsGreatest, sessionTtlMsGreatest) + leaseTtlMsGreatest;
+  let ttlMs = Math.max(leaseTtlMsGreatest, sessionTtlMsGreatest);
+  for (const policy of policies) ttlMs = Math.max(ttlMs, ttlRangeOf([policy], settings)[1]);
+  return ttlMs + leaseTtlMsGreatest;
 }
 
 /**
  * The largest TTL in ms among leases, waits, sessions and the defaults, with lock delays. It
  * estimates how long the holder of a lease granted after the backup can still be at work. A minimum
  * hold is left out, because it protects no holder and would stop all other locks for as long.
+ * A lease that was renewed with a shorter TTL counts with the rest of its earlier deadline.
  */
 export function greatestTtl(state: MachineState): number {
   const { leases, waits, sessions, settings } = state;
@@ -62,6 +66,11 @@ export function greatestTtl(state: MachineState): number {
       const delayedMs = (claims.ttlMs[slot] as number) + (claims.lockDelayMs[slot] as number);
       greatest = Math.max(greatest, delayedMs);
     }
+  }
+  for (let slot = 0; slot <= leases.slots.highest; slot += 1) {
+    if (!leases.isLive(slot) || leases.isSetEntry(slot) || leases.isDelay(slot)) continue;
+    const keptMs = (leases.deadlineFloor[slot] as number) - state.now;
+    greatest = Math.max(greatest, keptMs + (leases.lockDelayMs[slot] as number));
   }
   return greatest;
 }

@@ -60,6 +60,13 @@ t.test('the default grace has the TTL and the lock delay, but no minimum hold', 
   t.equal(log.machine.machine.greatestTtlMs, 45_000);
 });
 
+t.test('the estimate has the deadline that a renewal with a shorter TTL has kept', async (t) => {
+  const log = new LockDriver({}, FEATURE_LEVEL_PRIMITIVES);
+  const { token } = log.answer(0, acquire('a', 'a', { ttlMs: 900_000, lockDelayMs: 5_000 }));
+  log.after(1_000, renew(token, { ttlMs: 10_000 }));
+  t.equal(log.machine.machine.greatestTtlMs, 904_000);
+});
+
 t.test('sessions, leases, waits, results and lock records are gone; settings stay', async (t) => {
   const { log } = oldLog();
   log.after(0, changeSettings(7, 50_000), disable('shut/', 'd', { isPrefix: true }));

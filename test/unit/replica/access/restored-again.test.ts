@@ -20,7 +20,10 @@ const acquire = (node: LoneLeader) => node.root.call(node.acquire('a'));
 function restore(old: LoneLeader, leastMs = 0): LoneLeader {
   const machine = machineOf(old);
   const estimateMs = Math.max(machine.greatestTtlMs, leastMs);
-  const graceMs = Math.max(estimateMs, allowedHoldMs(machine.settings));
+  const graceMs = Math.max(
+    estimateMs,
+    allowedHoldMs(machine.settings, machine.access.all('policy').values()),
+  );
   const mark = { replaces: [OLD_ID], savedAt: 1, estimateMs, tokenHash: '' };
   const inputs = { unixSeconds: 2, ageSeconds: 1, revisionFloor: 0, graceMs, mark };
   const node = new LoneLeader();
@@ -47,6 +50,22 @@ t.test('a lease of the backup that is longer than its settings allow', async (t)
   t.equal(outcomeOf(acquire(old)), 'LOCK_BUSY', 'the old lease lasts');
   t.not(outcomeOf(acquire(node)), 'OK', 'so the new cluster grants nothing');
 });
+
+for (const limit of ['ttlMsMax', 'ttlMsMin', 'ttlMsDefault']) {
+  t.test(`a policy’s ${limit} allows a longer lease than the settings`, async (t) => {
+    const old = oldCluster();
+    old.change(Commands.SettingsSet, { changes: LOWERED });
+    old.change(Commands.PolicySet, { subject: 'a', [limit]: TTL_MS });
+    const node = restore(old);
+    const [lease] = old.root.call(old.acquire('a', { ttlMs: TTL_MS, lockDelayMs: 5_000 })).fields;
+    t.ok(lease);
+    passBoth(old, node, TTL_MS + 2_000);
+    t.equal(outcomeOf(acquire(old)), 'LOCK_BUSY', 'the old lock delay lasts');
+    t.not(outcomeOf(acquire(node)), 'OK', 'so the new cluster grants nothing');
+    passBoth(old, node, 4_000);
+    t.equal(outcomeOf(acquire(node)), 'OK');
+  });
+}
 
 t.test('the settings are lowered in the restored cluster', async (t) => {
   const old = oldCluster();

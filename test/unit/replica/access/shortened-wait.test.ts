@@ -24,7 +24,7 @@ function clusters(): { old: LoneLeader; node: LoneLeader; restart: () => void } 
   const old = new LoneLeader(SETTINGS, undefined, null, 7);
   const backup = machineOf(old);
   const mark = { replaces: [OLD_ID], savedAt: 1, estimateMs: 0, tokenHash: '' };
-  const graceMs = allowedHoldMs(backup.settings);
+  const graceMs = allowedHoldMs(backup.settings, []);
   const inputs = { unixSeconds: 2, ageSeconds: 1, revisionFloor: 0, graceMs, mark };
   const restored = () => backup.restored(inputs, new Uint32Array(4).fill(0x01010101));
   const [first, second] = [restored(), restored()];
