@@ -129,7 +129,7 @@ function openedOutcome({ number, deadline, ttlMs }: SessionRecord): Fields {
 function takeOver(machine: NaiveMachine, command: ModelCommand): Fields {
   const old = findSession(machine, command);
   if (old?.state !== 'live') return { code: OutcomeCode.SessionExpired };
-  if (command.secret !== old.number || holdsRevoked(machine, old))
+  if (command.secret !== old.number || holdsRevoked(machine, old, command.principal))
     return { code: OutcomeCode.Forbidden };
   const session = addSession(machine, old.principal, old.ttlMs);
   endWaitsOf(machine, old, OutcomeCode.SessionExpired, 'taken over');
@@ -152,7 +152,7 @@ function renewSession(machine: NaiveMachine, command: ModelCommand): Fields {
   if (asked !== undefined && (asked < least || asked > greatest)) return badRequest('ttl_ms');
   if (session.deadline > now + ttlMs) machine.note('a shorter session TTL kept the deadline');
   for (const lease of machine.leasesOfSession(session)) settleLease(machine, lease);
-  if (holdsRevoked(machine, session)) return { code: OutcomeCode.Forbidden };
+  if (holdsRevoked(machine, session, command.principal)) return { code: OutcomeCode.Forbidden };
   session.ttlMs = ttlMs;
   session.lastRenewal = now;
   session.deadline = Math.max(session.deadline, now + ttlMs);

@@ -91,8 +91,18 @@ export function isRevoked(
   return !roles.includes('admin') && !claim.names.every(isAllowed);
 }
 
-export function holdsRevoked(machine: NaiveMachine, session: SessionRecord): boolean {
+export function holdsRevoked(
+  machine: NaiveMachine,
+  session: SessionRecord,
+  caller: number,
+): boolean {
   const live = machine.leasesOfSession(session).filter((each) => leaseDeadline(each) > machine.now);
+  if (session.principal === 1 && machine.access.isEnabled && machine.featureLevel >= 13) {
+    const named = live.filter(({ principal }) => principal !== 1);
+    const isRefused = named.some((each) => each.principal !== caller || isRevoked(machine, each));
+    if (isRefused) machine.note('a session of principal 1 may not prolong a lease');
+    return isRefused;
+  }
   return isRevoked(machine, {
     principal: session.principal,
     names: live.flatMap(({ names }) => names),

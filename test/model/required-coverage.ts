@@ -290,6 +290,7 @@ export const REQUIRED_FOR_ACCESS: readonly string[] = [
     `${command} BadRequest not_after`,
   ]),
   ...['SessionRenew Forbidden', 'Acquire Forbidden', 'a revocation ended a wait'],
+  'a session of principal 1 may not prolong a lease',
   ...['AuthInit Ok', 'AuthInit BadRequest principal', 'TokensUsed Ok', 'TokensUsed Forbidden'],
   'Note Ok',
   'Note Forbidden',

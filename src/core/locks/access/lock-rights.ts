@@ -8,6 +8,8 @@ import type { AccessTable } from './access-table.js';
 /** The result of the last search of a session for a lease on a revoked name. */
 export interface SessionCheck {
   readonly sessionNumber: number;
+  /** Who renews a session of principal 1, whose leases can have any principal. Otherwise NONE. */
+  readonly caller: number;
   readonly prefixes: readonly string[];
   /** The leases with tokens up to this revision are allowed. */
   revision: number;

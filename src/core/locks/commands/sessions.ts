@@ -166,7 +166,7 @@ export function applySessionRenew(state: MachineState, command: Command, outcome
     return;
   }
   if (!state.isDrained) expireLeasesOnce(state, session);
-  if (refuseRevoked(state, session, outcome)) return;
+  if (refuseRevoked(state, session, command.principal, outcome)) return;
   sessions.digest.touch(session);
   if (command.partOffset >= 0 && !keepPart(state, session, command)) {
     refuseField(outcome, OutcomeCode.Limit, 'part');

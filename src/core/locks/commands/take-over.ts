@@ -27,7 +27,7 @@ export function applyTakeOver(state: MachineState, command: Command, outcome: Ou
   if (!isSessionLive(state)) outcome.code = OutcomeCode.SessionExpired;
   else if (!isSecretOf(state, old, [secret0, secret1, secret2, secret3])) {
     outcome.code = OutcomeCode.Forbidden;
-  } else if (!refuseRevoked(state, old, outcome)) {
+  } else if (!refuseRevoked(state, old, command.principal, outcome)) {
     const kept = sessions.metadata[old] as number;
     const metadata = kept === 0 ? 0 : state.keep(store.copyOf(kept), 0, store.lengthOf(kept));
     const [principal, ttlMs] = [sessions.principal[old] as number, sessions.ttlMs[old] as number];

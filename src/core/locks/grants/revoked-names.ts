@@ -4,6 +4,10 @@
  * client takes any answered renewal of a session as an extension of all its leases.
  *
  * Admission cannot decide this, since the names are in the state and not in the request.
+ *
+ * Invariant: from level 13, a lease of a named principal is prolonged only by that principal, and
+ * only while it may lock the names. That includes a lease in a session of principal 1, which
+ * every caller may use.
  */
 
 import { startsWithText } from '../../../collections/byte-text.js';
@@ -20,6 +24,9 @@ import { NONE } from '../tables/table.js';
 import { leaseDeadline, waitDeadline } from './deadlines.js';
 import { handOver } from './hand-over.js';
 import { leaveOverdue, leaveQueue } from './queue-rules.js';
+
+const FEATURE_LEVEL_OWN_LEASES = 13;
+const ALL_NAMES: readonly string[] = [''];
 
 function isEnforced({ access, featureLevel }: MachineState): boolean {
   return access.cluster.isAuthEnabled && featureLevel >= FEATURE_LEVEL_ISOLATION;
@@ -79,8 +86,14 @@ export function* endRevokedWaits(state: MachineState): Job {
   handOver(state);
 }
 
-function isRevokedLease(state: MachineState, lease: number, { prefixes }: SessionCheck): boolean {
-  return leaseDeadline(state, lease) > state.now && isRevoked(state, state.leases, lease, prefixes);
+function isRevokedLease(state: MachineState, lease: number, check: SessionCheck): boolean {
+  if (leaseDeadline(state, lease) <= state.now) return false;
+  if (check.caller !== NONE) {
+    const owner = state.leases.principal[lease] as number;
+    if (owner === PRINCIPAL_BUILT_IN) return false;
+    if (owner !== check.caller) return true;
+  }
+  return isRevoked(state, state.leases, lease, check.prefixes);
 }
 
 /** A session lists its leases in the order of their tokens, so only the newest need a visit. */
@@ -98,23 +111,44 @@ function* searchSession(state: MachineState, session: number, check: SessionChec
   check.revision = state.revision;
 }
 
-function checkOf(state: MachineState, session: number, prefixes: readonly string[]): SessionCheck {
+function keptCheck(
+  state: MachineState,
+  session: number,
+  caller: number,
+  prefixes: readonly string[],
+): SessionCheck {
   const sessionNumber = state.sessions.number[session] as number;
   const known = state.lockRights.sessions.get(session);
-  const isOwn = known?.sessionNumber === sessionNumber;
+  const isOwn = known?.sessionNumber === sessionNumber && known.caller === caller;
   if (isOwn && known.prefixes === prefixes) return known;
   const isSame = isOwn && known.prefixes.every((prefix, at) => prefix === prefixes[at]);
-  const check = { sessionNumber, prefixes, revision: isSame ? known.revision : 0, revoked: NONE };
+  const revision = isSame ? known.revision : 0;
+  const check = { sessionNumber, caller, prefixes, revision, revoked: NONE };
   state.lockRights.sessions.set(session, check);
   return check;
 }
 
-/** Fills `outcome` with FORBIDDEN and returns true if a live session holds a revoked name. */
-export function refuseRevoked(state: MachineState, session: number, outcome: Outcome): boolean {
-  const { leases, sessions } = state;
-  const prefixes = prefixesOf(state, sessions.principal[session] as number);
-  if (prefixes === null) return false;
-  const check = checkOf(state, session, prefixes);
+/** Null if the caller may prolong whatever the session holds. */
+function checkOf(state: MachineState, session: number, caller: number): SessionCheck | null {
+  const owner = state.sessions.principal[session] as number;
+  if (owner !== PRINCIPAL_BUILT_IN) {
+    const prefixes = prefixesOf(state, owner);
+    return prefixes && keptCheck(state, session, NONE, prefixes);
+  }
+  if (!isEnforced(state) || state.featureLevel < FEATURE_LEVEL_OWN_LEASES) return null;
+  return keptCheck(state, session, caller, prefixesOf(state, caller) ?? ALL_NAMES);
+}
+
+/** Fills `outcome` with FORBIDDEN and returns true if the caller may not prolong a live session. */
+export function refuseRevoked(
+  state: MachineState,
+  session: number,
+  caller: number,
+  outcome: Outcome,
+): boolean {
+  const { leases } = state;
+  const check = checkOf(state, session, caller);
+  if (check === null) return false;
   const { revoked } = check;
   const isHeld =
     leases.isLive(revoked) && !leases.isSetEntry(revoked) && leases.session[revoked] === session;
@@ -124,6 +158,9 @@ export function refuseRevoked(state: MachineState, session: number, outcome: Out
     if (check.revoked === NONE) return false;
   }
   outcome.code = OutcomeCode.Forbidden;
-  outcome.message = 'the session holds a lock on which its principal has lost the verb lock';
+  outcome.message =
+    check.caller === NONE
+      ? 'the session holds a lock on which its principal has lost the verb lock'
+      : 'the session holds a lock of another principal, or of one that has lost the verb lock';
   return true;
 }

@@ -58,6 +58,56 @@ for (const [what, revoke] of Object.entries(REVOCATIONS)) {
   });
 }
 
+/** A session and its lease `early` from before `auth enable`, with a later lease of `worker`. */
+function startEarly() {
+  const node = new LoneLeader({}, 3);
+  const anonymous = node.connect();
+  const { session, secret } = anonymous.openSession();
+  const head = () => ({ session, request: node.id() });
+  const acquire = (name: string, more = {}) =>
+    operationOf(Commands.Acquire, { name, ...more }, head());
+  anonymous.call(acquire('early'));
+  node.enable();
+  node.change(Commands.RoleGrant, { subject: 'lent', verbs: 'lock', rulePrefix: 'lent/' });
+  const attach = (token: string | null) => {
+    const caller = node.connect(token);
+    caller.call(operationOf(Commands.SessionAttach, { session, secret }));
+    return caller;
+  };
+  const workerToken = node.principal('worker', 'lent');
+  const worker = attach(workerToken);
+  worker.call(acquire('lent/a', { ttlMs: 2_000 }));
+  const renew = operationOf(Commands.SessionRenew, {}, { session });
+  const takeOver = () => operationOf(Commands.SessionTakeOver, { secret }, head());
+  return { node, worker, workerToken, attach, renew, takeOver };
+}
+
+t.test('a session from before authentication does not outlast a revocation', async (t) => {
+  const { node, worker, renew, takeOver } = startEarly();
+  t.equal(outcomeOf(worker.call(renew)), 'OK', 'the lease of principal 1 needs no verb');
+  node.change(Commands.RoleRevoke, { subject: 'lent', rulePrefix: 'lent/' });
+  t.strictSame(worker.burst([renew, takeOver()]).map(outcomeOf), ['FORBIDDEN', 'FORBIDDEN']);
+  node.pass(2_100);
+  t.equal(outcomeOf(node.root.call(node.acquire('lent/a'))), 'OK');
+  t.equal(outcomeOf(worker.call(renew)), 'OK');
+  t.equal(outcomeOf(node.root.call(node.acquire('early'))), 'LOCK_BUSY');
+});
+
+t.test('only its principal prolongs a lease in a session from before authentication', async (t) => {
+  const { node, workerToken, attach, renew, takeOver } = startEarly();
+  for (const token of [node.rootToken, null, node.principal('other', 'lent')]) {
+    t.equal(outcomeOf(attach(workerToken).call(renew)), 'OK');
+    const other = attach(token);
+    t.match(other.call(renew).message, 'holds a lock of another principal');
+    t.equal(outcomeOf(other.call(takeOver())), token ? 'FORBIDDEN' : 'UNAUTHENTICATED');
+  }
+  node.change(Commands.PrincipalRemove, { subject: 'worker' });
+  const anonymous = attach(null);
+  t.equal(outcomeOf(anonymous.call(renew)), 'FORBIDDEN');
+  node.pass(2_100);
+  t.equal(outcomeOf(anonymous.call(renew)), 'OK', 'that lease has ended');
+});
+
 t.test('acquires that race with a revocation neither queue nor stay alive', async (t) => {
   const { node, old, acquire, renew } = start();
   node.root.call(node.acquire('lent/a'));
