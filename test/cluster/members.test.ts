@@ -72,6 +72,13 @@ t.test('a node whose disk is lost comes back by replacement only', async (t) => 
   t.equal(new Set(statuses.map(({ digest }) => digest)).size, 1, 'one digest');
 });
 
+t.test('a member that runs is not removed for a mistyped node id or disk id', async (t) => {
+  const place = ['--peer', '127.0.0.1:1', '--client', '127.0.0.1:2', '--catch-up', '0'];
+  const replaced = member('replace', '8', '--disk', 'ab'.repeat(16), ...place);
+  await t.rejects(replaced, /node 8 is running with another disk/);
+  t.match(await member('list'), /node 8 {2}voter/);
+});
+
 t.test('what the cluster would not stand on is refused, what is so is answered', async (t) => {
   const list = await member('list');
   t.match(list, /node 6 {2}voter/);

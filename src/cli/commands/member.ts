@@ -17,6 +17,7 @@ import {
 import { withLeader } from '../../ops/cluster/leader-call.js';
 import { readZones } from '../../ops/cluster/member-zones.js';
 import { onlyCopyWarning } from '../../ops/cluster/only-copy.js';
+import { demandDiskLost } from '../../ops/cluster/running-member.js';
 import {
   CLUSTER_OPTIONS,
   type CommandInput,
@@ -217,6 +218,10 @@ async function replace(input: CommandInput): Promise<number> {
   const isSame = newId === oldId;
   // On a rerun the id may already belong to the new node, and removing that would be permanent.
   const isInTheWay = isSame && !(await tryAdd(options, node, attribution));
+  if (isInTheWay) {
+    const old = (await membersOf(options)).find(({ nodeId }) => nodeId === oldId);
+    if (old !== undefined) await demandDiskLost(options, old);
+  }
   if (isInTheWay || !isSame) await noteOnlyCopy(input, oldId);
   if (isInTheWay) await ask(options, MembersAction.Removed, oldId, attribution);
   await ask(options, MembersAction.Added, newId, attribution, node);
@@ -306,8 +311,9 @@ export const memberCommands: readonly CommandSpec[] = [
     details:
       'Adds the new node, waits until it has caught up, promotes it, and removes the old one. ' +
       'Without --by, the node keeps its id on a new disk, and the old member is removed first. ' +
-      'This is how a node rejoins after losing its data directory. If the command is ' +
-      'interrupted, run it again to continue.',
+      'This is how a node rejoins after losing its data directory, so it exits with 1 ' +
+      '(CONFLICT) if the old member still answers. If the command is interrupted, run it again ' +
+      'to continue.',
     arguments: [{ ...NODE, summary: 'id of the node to replace' }],
     options: [
       optional('by', anyText('NODE'), 'id of the new node, if it differs from the old one'),

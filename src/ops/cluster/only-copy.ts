@@ -1,18 +1,10 @@
 /** Tells whether a member that is about to be removed has events that no other member has. */
-import { setTimeout as sleep } from 'node:timers/promises';
-import { isHoldfastError } from '../../client/errors.js';
 import { CommandKind } from '../../schema/commands.js';
 import { auditPageOf } from '../../views/audit-json.js';
 import type { Member } from '../../wire/client/handshake.js';
-import { splitAddress } from '../../wire/client/transport.js';
 import type { ClusterOptions } from './cluster-options.js';
-import { type NodeCall, openMember } from './node-call.js';
-
-/**
- * A member that is removed is often down, and must not delay its removal for long. One that answers
- * within this time gets the whole timeout, because it may have to replay its history.
- */
-const PATIENCE_MS = 2_000;
+import type { NodeCall } from './node-call.js';
+import { ifRunning } from './running-member.js';
 
 interface Start {
   readonly nodeId: number;
@@ -29,26 +21,14 @@ async function timeAt(call: NodeCall, revision: number): Promise<string> {
 }
 
 /** Null if the member does not answer. */
-async function startOf(
-  options: ClusterOptions,
-  { nodeId, address }: Member,
-  isTimed: boolean,
-): Promise<Start | null> {
-  let call: NodeCall | undefined;
-  try {
-    const patience = sleep(PATIENCE_MS, undefined, { ref: false });
-    call = await openMember({ nodeId, endpoint: splitAddress(address) }, { ...options, patience });
+function startOf(options: ClusterOptions, member: Member, isTimed: boolean): Promise<Start | null> {
+  return ifRunning(options, member, async (call) => {
     const [status] = (await call.request([CommandKind.Status])).fields as [
       { counters: Record<string, number> },
     ];
     const revision = status.counters['oldest_audited_revision'] ?? 1;
-    return { nodeId, revision, time: isTimed ? await timeAt(call, revision) : '' };
-  } catch (error) {
-    if (isHoldfastError(error)) return null;
-    throw error;
-  } finally {
-    call?.close();
-  }
+    return { nodeId: member.nodeId, revision, time: isTimed ? await timeAt(call, revision) : '' };
+  });
 }
 
 /** A warning, or null if the other members have all that `nodeId` has. */
