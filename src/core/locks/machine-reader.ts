@@ -10,6 +10,7 @@ import { firstTrusted, hasGrantedSinceRestore } from './access/restore-mark.js';
 import type { Command } from './command.js';
 import { recallResult } from './dedup/requests.js';
 import type { LockEvent } from './event.js';
+import { greatestTtl } from './grace-length.js';
 import type { Completion } from './grants/completion.js';
 import type { MachineState, MembersReading } from './machine-state.js';
 import type { Outcome } from './outcome.js';
@@ -49,7 +50,6 @@ import {
 import { fullGraceMs } from './restart-grace.js';
 import type { ShardState } from './shards/shard-state.js';
 import { sharedConfig } from './shards/shared-config.js';
-import { greatestTtl } from './snapshot/restored-state.js';
 import { idleBytes, metadataGrowth, stateBytes } from './tables/state-size.js';
 import { NONE } from './tables/table.js';
 import type { Usage } from './tables/usage.js';

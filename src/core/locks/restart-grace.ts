@@ -9,15 +9,14 @@
 
 import { Switch } from './access/records.js';
 import { restoreOf } from './access/restore-mark.js';
+import { allowedHoldOf } from './grace-length.js';
 import type { MachineState } from './machine-state.js';
-import { allowedHoldMs } from './snapshot/restored-state.js';
 
 export const FEATURE_LEVEL_RESTART_GRACE = 13;
 
 /** A restarted grace period is at least the original one, as the old nodes' settings may differ. */
 export function fullGraceMs(state: MachineState): number {
-  const allowedMs = allowedHoldMs(state.settings, state.access.all('policy').values());
-  return Math.max(restoreOf(state)?.graceMs ?? 0, allowedMs);
+  return Math.max(restoreOf(state)?.graceMs ?? 0, allowedHoldOf(state));
 }
 
 /** Starts the grace period of a shard that has rejoined. It may exceed that of its restore. */

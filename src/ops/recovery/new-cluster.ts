@@ -14,13 +14,10 @@ import { hexOf, wordsOf } from '../../collections/bytes.js';
 import { MS_PER_S } from '../../collections/units.js';
 import { type RestoreMark, restoreOf, successorId } from '../../core/locks/access/restore-mark.js';
 import { OPERATION_VERSION, PRINCIPAL_CLUSTER } from '../../core/locks/command.js';
+import { allowedHoldOf } from '../../core/locks/grace-length.js';
 import type { LockMachine } from '../../core/locks/lock-machine.js';
 import { revisionBumpOf } from '../../core/locks/revision-floors.js';
-import {
-  allowedHoldMs,
-  type RestoredLayout,
-  type RestoreInputs,
-} from '../../core/locks/snapshot/restored-state.js';
+import type { RestoredLayout, RestoreInputs } from '../../core/locks/snapshot/restored-state.js';
 import { Entry, EntryKind } from '../../core/raft/message.js';
 import { ID_BYTES, METADATA_BYTES_MAX, RESTORED_REVISION_MAX } from '../../limits.js';
 import { newToken } from '../../net/bearer-token.js';
@@ -122,8 +119,7 @@ function graceWarnings({ graceMs }: NewClusterPlan, waitMs: number): string[] {
 
 async function inputsOf(plan: NewClusterPlan, mark: RestoreMark): Promise<RestoreInputs> {
   const { savedAt, revisionFloor, machine } = plan;
-  const allowedMs = allowedHoldMs(machine.settings, machine.access.all('policy').values());
-  const graceMs = Math.max(mark.estimateMs, allowedMs);
+  const graceMs = Math.max(mark.estimateMs, allowedHoldOf(machine));
   const secondsNow = (): number => Math.floor(Date.now() / MS_PER_S);
   // demandClockPast would refuse a correct clock in the second in which the state was saved.
   if (secondsNow() === savedAt) await delay(MS_PER_S);

@@ -5,7 +5,7 @@
  * revocations. It is still detached then, so it passes none of these changes on.
  */
 import type { TtlLimits } from '../../core/locks/access/policy-rules.js';
-import { allowedHoldMs } from '../../core/locks/snapshot/restored-state.js';
+import { allowedHoldMs } from '../../core/locks/grace-length.js';
 import type { ShardStatus } from '../../replica/read/shard-reads.js';
 import { Commands } from '../../schema/commands.js';
 import type { Settings } from '../../schema/settings.js';

@@ -10,10 +10,8 @@ import type { StateDigest } from '../../../collections/digest.js';
 import { OutcomeCode } from '../../../schema/errors.js';
 import { EventKind, LeaseEnd } from '../../../schema/events.js';
 import { FEATURE_LEVEL_PRIMITIVES } from '../../../schema/primitives.js';
-import type { Settings } from '../../../schema/settings.js';
 import { FEATURE_LEVEL_SHARDS, type Layout } from '../../../schema/shards/layout.js';
 import { initialTable } from '../../../schema/shards/table.js';
-import { type TtlLimits, ttlRangeOf } from '../access/policy-rules.js';
 import { markRestored, type RestoreMark } from '../access/restore-mark.js';
 import { type Command, PRINCIPAL_CLUSTER } from '../command.js';
 import { enterLevel } from '../feature-levels.js';
@@ -35,44 +33,6 @@ export interface RestoreInputs extends FloorInputs {
   /** The layout, and which of its shards the new cluster is. By default, as in the old state. */
   readonly placement?: RestoredLayout | undefined;
   readonly mark?: RestoreMark;
-}
-
-/** The longest TTL that the settings or a policy allow, with the longest lock delay, in ms. */
-export function allowedHoldMs(settings: Settings, policies: Iterable<TtlLimits>): number {
-  const { leaseTtlMsGreatest, sessionTtlMsGreatest } = settings;
-  let ttlMs = Math.max(leaseTtlMsGreatest, sessionTtlMsGreatest);
-  for (const policy of policies) ttlMs = Math.max(ttlMs, ttlRangeOf([policy], settings)[1]);
-  return ttlMs + leaseTtlMsGreatest;
-}
-
-/**
- * The largest TTL in ms among leases, waits, sessions and the defaults, with lock delays. It
- * estimates how long the holder of a lease granted after the backup can still be at work. A minimum
- * hold is left out, because it protects no holder and would stop all other locks for as long.
- * A lease that was renewed with a shorter TTL counts with the rest of its earlier deadline.
- */
-export function greatestTtl(state: MachineState): number {
-  const { leases, waits, sessions, settings } = state;
-  let greatest = settings.leaseTtlMsDefault;
-  for (const { ttlMsDefault = 0, ttlMsMin = 0 } of state.access.all('policy').values()) {
-    greatest = Math.max(greatest, ttlMsDefault, ttlMsMin);
-  }
-  for (let slot = 0; slot <= sessions.slots.highest; slot += 1) {
-    if (sessions.isLive(slot)) greatest = Math.max(greatest, sessions.ttlMs[slot] as number);
-  }
-  for (const claims of [leases, waits]) {
-    for (let slot = 0; slot <= claims.slots.highest; slot += 1) {
-      if (!claims.isLive(slot) || claims.isSetEntry(slot)) continue;
-      const delayedMs = (claims.ttlMs[slot] as number) + (claims.lockDelayMs[slot] as number);
-      greatest = Math.max(greatest, delayedMs);
-    }
-  }
-  for (let slot = 0; slot <= leases.slots.highest; slot += 1) {
-    if (!leases.isLive(slot) || leases.isSetEntry(slot) || leases.isDelay(slot)) continue;
-    const keptMs = (leases.deadlineFloor[slot] as number) - state.now;
-    greatest = Math.max(greatest, keptMs + (leases.lockDelayMs[slot] as number));
-  }
-  return greatest;
 }
 
 /** The state of the new cluster, at the same index and stamp. `source` stays as it is. */

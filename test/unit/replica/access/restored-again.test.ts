@@ -1,7 +1,7 @@
 /** The wait that begins again is as long as the first one, whatever the settings are. */
 import t from 'tap';
+import { allowedHoldOf } from '../../../../src/core/locks/grace-length.js';
 import type { LockMachine } from '../../../../src/core/locks/lock-machine.js';
-import { allowedHoldMs } from '../../../../src/core/locks/snapshot/restored-state.js';
 import { Commands } from '../../../../src/schema/commands.js';
 import { operationOf } from '../../../../src/wire/client/encode.js';
 import { LoneLeader, outcomeOf } from './lone-leader.js';
@@ -20,10 +20,7 @@ const acquire = (node: LoneLeader) => node.root.call(node.acquire('a'));
 function restore(old: LoneLeader, leastMs = 0): LoneLeader {
   const machine = machineOf(old);
   const estimateMs = Math.max(machine.greatestTtlMs, leastMs);
-  const graceMs = Math.max(
-    estimateMs,
-    allowedHoldMs(machine.settings, machine.access.all('policy').values()),
-  );
+  const graceMs = Math.max(estimateMs, allowedHoldOf(machine));
   const mark = { replaces: [OLD_ID], savedAt: 1, estimateMs, tokenHash: '' };
   const inputs = { unixSeconds: 2, ageSeconds: 1, revisionFloor: 0, graceMs, mark };
   const node = new LoneLeader();
@@ -66,6 +63,37 @@ for (const limit of ['ttlMsMax', 'ttlMsMin', 'ttlMsDefault']) {
     t.equal(outcomeOf(acquire(node)), 'OK');
   });
 }
+
+t.test('a lock delay from before the settings were lowered follows a later TTL', async (t) => {
+  const old = oldCluster();
+  const [lease] = old.root.call(old.acquire('a', { ttlMs: 1_000, lockDelayMs: 30_000 })).fields;
+  old.change(Commands.SettingsSet, { changes: LOWERED });
+  const node = restore(old);
+  const renewed = old.root.call(operationOf(Commands.Renew, { lease, ttlMs: 5_000 } as never));
+  t.equal(outcomeOf(renewed), 'OK');
+  passBoth(old, node, 34_000);
+  t.equal(outcomeOf(acquire(old)), 'LOCK_BUSY', 'the old lock delay lasts');
+  t.not(outcomeOf(acquire(node)), 'OK', 'so the new cluster grants nothing');
+});
+
+t.test('a restore of a restored cluster keeps the rest of its wait', async (t) => {
+  const old = oldCluster();
+  const first = restore(old);
+  first.change(Commands.SettingsSet, { changes: LOWERED });
+  const second = restore(first);
+  t.equal(outcomeOf(old.root.call(old.acquire('a', { ttlMs: TTL_MS }))), 'OK');
+  passBoth(old, second, TTL_MS - 5_000);
+  t.equal(outcomeOf(acquire(old)), 'LOCK_BUSY', 'the old lease lasts');
+  t.not(outcomeOf(acquire(second)), 'OK', 'so the newest cluster grants nothing');
+});
+
+t.test('a restored cluster passes its estimate on until its wait is over', async (t) => {
+  const node = restore(oldCluster(), 100_000);
+  t.equal(machineOf(node).greatestTtlMs, 100_000);
+  node.pass(2 * TTL_MS + 1_000);
+  t.equal(outcomeOf(acquire(node)), 'OK');
+  t.equal(machineOf(node).greatestTtlMs, 30_000);
+});
 
 t.test('the settings are lowered in the restored cluster', async (t) => {
   const old = oldCluster();

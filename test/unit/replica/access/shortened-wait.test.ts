@@ -1,7 +1,7 @@
 /** A shortened wait does not settle a call of an old node that came after it. */
 import t, { type Test } from 'tap';
+import { allowedHoldOf } from '../../../../src/core/locks/grace-length.js';
 import type { LockMachine } from '../../../../src/core/locks/lock-machine.js';
-import { allowedHoldMs } from '../../../../src/core/locks/snapshot/restored-state.js';
 import { followRestore } from '../../../../src/replica/write/after-restore.js';
 import { Commands } from '../../../../src/schema/commands.js';
 import { Caller } from '../../../../src/views/restore-status.js';
@@ -24,7 +24,7 @@ function clusters(): { old: LoneLeader; node: LoneLeader; restart: () => void } 
   const old = new LoneLeader(SETTINGS, undefined, null, 7);
   const backup = machineOf(old);
   const mark = { replaces: [OLD_ID], savedAt: 1, estimateMs: 0, tokenHash: '' };
-  const graceMs = allowedHoldMs(backup.settings, []);
+  const graceMs = allowedHoldOf(backup);
   const inputs = { unixSeconds: 2, ageSeconds: 1, revisionFloor: 0, graceMs, mark };
   const restored = () => backup.restored(inputs, new Uint32Array(4).fill(0x01010101));
   const [first, second] = [restored(), restored()];

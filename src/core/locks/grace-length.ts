@@ -1,0 +1,66 @@
+/**
+ * How long a restored cluster waits for the leases of the state that it replaces (I2).
+ *
+ * Invariant: the longer of the allowed hold and the estimate outlasts every lease and lock delay
+ * that the old cluster can have promised under this state's settings and policies. That includes
+ * those of an earlier cluster, for which this state was still waiting.
+ */
+
+import type { Settings } from '../../schema/settings.js';
+import { type TtlLimits, ttlRangeOf } from './access/policy-rules.js';
+import { restoreOf } from './access/restore-mark.js';
+import type { MachineState } from './machine-state.js';
+
+/** The longest TTL that the settings or a policy allow, with the longest lock delay, in ms. */
+export function allowedHoldMs(settings: Settings, policies: Iterable<TtlLimits>): number {
+  const { leaseTtlMsGreatest, sessionTtlMsGreatest } = settings;
+  let ttlMs = Math.max(leaseTtlMsGreatest, sessionTtlMsGreatest);
+  for (const policy of policies) ttlMs = Math.max(ttlMs, ttlRangeOf([policy], settings)[1]);
+  return ttlMs + leaseTtlMsGreatest;
+}
+
+export function allowedHoldOf({
+  settings,
+  access,
+}: Pick<MachineState, 'settings' | 'access'>): number {
+  return allowedHoldMs(settings, access.all('policy').values());
+}
+
+/** What a state that is itself restored still owes to the leases of its predecessor. */
+function owedMs(state: MachineState, allowedMs: number): number {
+  const { shards, grantsFrom, now } = state;
+  const record = restoreOf(state);
+  const leftMs = shards.isAttached ? grantsFrom - now : (record?.graceMs ?? shards.restoredGraceMs);
+  return leftMs > allowedMs ? leftMs : Math.min(leftMs, record?.estimateMs ?? leftMs);
+}
+
+/**
+ * The largest TTL in ms among leases, waits, sessions and the defaults, with lock delays. It
+ * estimates how long the holder of a lease granted after the backup can still be at work. A minimum
+ * hold is left out, because it protects no holder and would stop all other locks for as long.
+ */
+export function greatestTtl(state: MachineState): number {
+  const { leases, waits, sessions, settings, now } = state;
+  const allowedMs = allowedHoldOf(state);
+  let greatest = Math.max(settings.leaseTtlMsDefault, owedMs(state, allowedMs));
+  for (const { ttlMsDefault = 0, ttlMsMin = 0 } of state.access.all('policy').values()) {
+    greatest = Math.max(greatest, ttlMsDefault, ttlMsMin);
+  }
+  for (let slot = 0; slot <= sessions.slots.highest; slot += 1) {
+    if (sessions.isLive(slot)) greatest = Math.max(greatest, sessions.ttlMs[slot] as number);
+  }
+  for (const claims of [leases, waits]) {
+    for (let slot = 0; slot <= claims.slots.highest; slot += 1) {
+      if (!claims.isLive(slot) || claims.isSetEntry(slot)) continue;
+      const delayMs = claims.lockDelayMs[slot] as number;
+      // A renewal with a shorter TTL keeps the earlier deadline.
+      const hasFloor = claims === leases && !leases.isDelay(slot);
+      const keptMs = hasFloor ? (leases.deadlineFloor[slot] as number) - now : 0;
+      greatest = Math.max(greatest, Math.max(claims.ttlMs[slot] as number, keptMs) + delayMs);
+      // A delay from before the settings were lowered can follow the longest TTL that they allow.
+      const excessMs = delayMs - settings.leaseTtlMsGreatest;
+      if (excessMs > 0) greatest = Math.max(greatest, allowedMs + excessMs);
+    }
+  }
+  return greatest;
+}
