@@ -312,8 +312,8 @@ export const memberCommands: readonly CommandSpec[] = [
       'Adds the new node, waits until it has caught up, promotes it, and removes the old one. ' +
       'Without --by, the node keeps its id on a new disk, and the old member is removed first. ' +
       'This is how a node rejoins after losing its data directory, so it exits with 1 ' +
-      '(CONFLICT) if the old member answers this command. If the command is interrupted, run it again ' +
-      'to continue.',
+      '(CONFLICT) if the old member answers this command. If it is interrupted, run ' +
+      'it again to continue.',
     arguments: [{ ...NODE, summary: 'id of the node to replace' }],
     options: [
       optional('by', anyText('NODE'), 'id of the new node, if it differs from the old one'),
