@@ -30,8 +30,13 @@ export function allowedHoldOf({
 function owedMs(state: MachineState, allowedMs: number): number {
   const { shards, grantsFrom, now } = state;
   const record = restoreOf(state);
-  const leftMs = shards.isAttached ? grantsFrom - now : (record?.graceMs ?? shards.restoredGraceMs);
-  return leftMs > allowedMs ? leftMs : Math.min(leftMs, record?.estimateMs ?? leftMs);
+  const leftMs = Math.max(grantsFrom - now, shards.isAttached ? 0 : shards.restoredGraceMs);
+  if (leftMs === 0 || record === undefined) return leftMs;
+  // Not only the rest is owed, because a call from an old node begins the whole period again.
+  const periodMs = Math.max(record.graceMs, leftMs);
+  if (periodMs > allowedMs) return periodMs;
+  // The estimate of a rejoin is not recorded, so its wait stands for it.
+  return Math.max(record.estimateMs, shards.shards.length > 0 ? leftMs : 0);
 }
 
 /**

@@ -2,7 +2,9 @@
 import t from 'tap';
 import { allowedHoldOf } from '../../../../src/core/locks/grace-length.js';
 import type { LockMachine } from '../../../../src/core/locks/lock-machine.js';
+import type { RestoredLayout } from '../../../../src/core/locks/snapshot/restored-state.js';
 import { Commands } from '../../../../src/schema/commands.js';
+import { layoutDigest } from '../../../../src/schema/shards/layout.js';
 import { operationOf } from '../../../../src/wire/client/encode.js';
 import { LoneLeader, outcomeOf } from './lone-leader.js';
 
@@ -17,12 +19,12 @@ const oldCluster = () =>
 const acquire = (node: LoneLeader) => node.root.call(node.acquire('a'));
 
 /** With the grace period that ops/recovery/new-cluster.ts computes. */
-function restore(old: LoneLeader, leastMs = 0): LoneLeader {
+function restore(old: LoneLeader, leastMs = 0, placement?: RestoredLayout): LoneLeader {
   const machine = machineOf(old);
   const estimateMs = Math.max(machine.greatestTtlMs, leastMs);
   const graceMs = Math.max(estimateMs, allowedHoldOf(machine));
   const mark = { replaces: [OLD_ID], savedAt: 1, estimateMs, tokenHash: '' };
-  const inputs = { unixSeconds: 2, ageSeconds: 1, revisionFloor: 0, graceMs, mark };
+  const inputs = { unixSeconds: 2, ageSeconds: 1, revisionFloor: 0, graceMs, mark, placement };
   const node = new LoneLeader();
   node.hasWallClock = true;
   node.startFrom(machine.restored(inputs, new Uint32Array(new Uint8Array(16).fill(1).buffer)));
@@ -76,7 +78,7 @@ t.test('a lock delay from before the settings were lowered follows a later TTL',
   t.not(outcomeOf(acquire(node)), 'OK', 'so the new cluster grants nothing');
 });
 
-t.test('a restore of a restored cluster keeps the rest of its wait', async (t) => {
+t.test('a restore of a restored cluster keeps its wait', async (t) => {
   const old = oldCluster();
   const first = restore(old);
   first.change(Commands.SettingsSet, { changes: LOWERED });
@@ -85,6 +87,64 @@ t.test('a restore of a restored cluster keeps the rest of its wait', async (t) =
   passBoth(old, second, TTL_MS - 5_000);
   t.equal(outcomeOf(acquire(old)), 'LOCK_BUSY', 'the old lease lasts');
   t.not(outcomeOf(acquire(second)), 'OK', 'so the newest cluster grants nothing');
+});
+
+t.test('an old node calls after a second restore late in the first wait', async (t) => {
+  const old = oldCluster();
+  const first = restore(old);
+  first.change(Commands.SettingsSet, { changes: LOWERED });
+  passBoth(old, first, 100_000);
+  const second = restore(first);
+  passBoth(old, second, 5_000);
+  t.equal(outcomeOf(old.root.call(old.acquire('a', { ttlMs: TTL_MS }))), 'OK');
+  second.replica.predecessor.judge(OLD_ID);
+  passBoth(old, second, TTL_MS - 5_000);
+  t.equal(outcomeOf(acquire(old)), 'LOCK_BUSY', 'the old lease lasts');
+  t.not(outcomeOf(acquire(second)), 'OK', 'so the newest cluster grants nothing');
+});
+
+t.test('the first wait began again after the backup of the restored cluster', async (t) => {
+  const old = oldCluster();
+  const [lease] = old.root.call(old.acquire('a', { ttlMs: TTL_MS })).fields;
+  old.change(Commands.SettingsSet, { changes: LOWERED });
+  const first = restore(old);
+  passBoth(old, first, TTL_MS - 8_000);
+  const second = restore(first);
+  t.equal(outcomeOf(old.root.call(operationOf(Commands.Renew, { lease } as never))), 'OK');
+  passBoth(old, second, TTL_MS - 5_000);
+  t.equal(outcomeOf(acquire(old)), 'LOCK_BUSY', 'the old lease lasts');
+  t.not(outcomeOf(acquire(second)), 'OK', 'so the newest cluster grants nothing');
+});
+
+t.test('the whole estimate is passed on, also late in the wait', async (t) => {
+  const node = restore(oldCluster(), 100_000);
+  node.pass(110_000);
+  t.equal(machineOf(node).greatestTtlMs, 100_000);
+});
+
+t.test('a shard passes on the wait of its rejoin', async (t) => {
+  const row = { number: 0, name: 'main', state: 'active', cluster_id: OLD_ID, base: 0 };
+  const shard = { ...row, base_time: 0, version: 0, addresses: ['h:1'], http: [] };
+  const node = restore(oldCluster(), 0, {
+    self: 0,
+    shards: [shard],
+    tables: [{ prefix: '' }],
+  } as never);
+  node.root = node.connect(null, {}, { versionMax: 2 });
+  const { shards } = machineOf(node);
+  const own = { ...shards.shards[0], base: 2 ** 51, base_time: 1, version: 1 };
+  node.change(Commands.ShardLayout, { shardRecord: JSON.stringify(own) });
+  node.change(Commands.ShardAttach, { layoutDigest: layoutDigest(shards), graceMs: 100_000 });
+  t.ok(machineOf(restore(node)).greatestTtlMs > 99_000);
+});
+
+t.test('restores in a row do not lengthen the wait', async (t) => {
+  let node = restore(oldCluster(), 300_000);
+  for (let count = 0; count < 5; count += 1) {
+    node.pass(2_000);
+    node = restore(node);
+    t.equal(machineOf(node).fullGraceMs, 300_000);
+  }
 });
 
 t.test('a restored cluster passes its estimate on until its wait is over', async (t) => {
