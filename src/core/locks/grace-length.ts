@@ -8,7 +8,7 @@
 
 import type { Settings } from '../../schema/settings.js';
 import { type TtlLimits, ttlRangeOf } from './access/policy-rules.js';
-import { restoreOf } from './access/restore-mark.js';
+import { isWaitingAfterRestore, restoreOf } from './access/restore-mark.js';
 import type { MachineState } from './machine-state.js';
 
 /** The longest TTL that the settings or a policy allow, with the longest lock delay, in ms. */
@@ -31,7 +31,7 @@ function owedMs(state: MachineState, allowedMs: number): number {
   const { shards, grantsFrom, now } = state;
   const record = restoreOf(state);
   const leftMs = Math.max(grantsFrom - now, shards.isAttached ? 0 : shards.restoredGraceMs);
-  if (leftMs === 0 || record === undefined) return leftMs;
+  if (record === undefined || !isWaitingAfterRestore(state)) return leftMs;
   // Not only the rest is owed, because a call from an old node begins the whole period again.
   const periodMs = Math.max(record.graceMs, leftMs);
   if (periodMs > allowedMs) return periodMs;

@@ -6,7 +6,11 @@
 import type { IdWords } from '../../schema/rows/define.js';
 import type { Settings } from '../../schema/settings.js';
 import type { AccessTable } from './access/access-table.js';
-import { firstTrusted, hasGrantedSinceRestore } from './access/restore-mark.js';
+import {
+  firstTrusted,
+  hasGrantedSinceRestore,
+  isWaitingAfterRestore,
+} from './access/restore-mark.js';
 import type { Command } from './command.js';
 import { recallResult } from './dedup/requests.js';
 import type { LockEvent } from './event.js';
@@ -164,6 +168,10 @@ export class MachineReader {
   /** The lowest principal that a restored cluster admits until it is opened; otherwise 0. */
   get firstTrusted(): number {
     return firstTrusted(this.state);
+  }
+
+  get isWaitingAfterRestore(): boolean {
+    return isWaitingAfterRestore(this.state);
   }
 
   get hasGrantedSinceRestore(): boolean {

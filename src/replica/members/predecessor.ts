@@ -119,8 +119,9 @@ export class Predecessor {
   /** The verdict on a peer's hello if this cluster has replaced `clusterId`; otherwise null. */
   judge(clusterId: string): PeerVerdict | null {
     if (!isReplacedBy(clusterId, this.machine())) return null;
-    const mayGrant = this.caller === Caller.None && this.waitMsLeft === 0 && !this.isWaiting;
-    if (mayGrant || this.machine().hasGrantedSinceRestore) return PeerVerdict.Replaced;
+    const { isWaitingAfterRestore, hasGrantedSinceRestore } = this.machine();
+    const mayGrant = this.caller === Caller.None && this.waitMsLeft === 0 && !isWaitingAfterRestore;
+    if (mayGrant || hasGrantedSinceRestore) return PeerVerdict.Replaced;
     this.noteOldLeases();
     this.hasCalled = true;
     this.nodeCalledMs = this.nowMs;
@@ -133,11 +134,6 @@ export class Predecessor {
     if (this.shardCalledMs.size >= SHARDS_MAX) this.shardCalledMs.clear();
     this.hasCalled = true;
     this.shardCalledMs.set(from, this.nowMs);
-  }
-
-  private get isWaiting(): boolean {
-    const { firstTrusted, shards, grantsFrom, now } = this.machine();
-    return firstTrusted > 0 || !shards.isAttached || grantsFrom > now;
   }
 
   private noteOldLeases(calledMs = this.nowMs): void {

@@ -98,6 +98,11 @@ export function hasGrantedSinceRestore(state: MachineState): boolean {
   return newest > (restoreOf(state)?.revision ?? 0);
 }
 
+/** True while a call from an old node begins the grace period of a restored cluster again. */
+export function isWaitingAfterRestore(state: MachineState): boolean {
+  return firstTrusted(state) > 0 || !state.shards.isAttached || state.grantsFrom > state.now;
+}
+
 /** The lowest number of a principal that a closed cluster admits; 0 if it is not closed. */
 export function firstTrusted(state: MachineState): number {
   // A cluster that has granted, as under an older version, stays open so its clients keep access.

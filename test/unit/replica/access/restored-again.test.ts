@@ -116,6 +116,16 @@ t.test('the first wait began again after the backup of the restored cluster', as
   t.not(outcomeOf(acquire(second)), 'OK', 'so the newest cluster grants nothing');
 });
 
+t.test('a cluster that was never opened passes its wait on after the period', async (t) => {
+  const old = oldCluster().enable();
+  old.root.call(old.acquire('a', { ttlMs: TTL_MS }));
+  old.change(Commands.SettingsSet, { changes: LOWERED });
+  const first = restore(old);
+  first.pass(2 * TTL_MS);
+  t.ok(machineOf(first).firstTrusted > 0, 'it is closed, so a call would begin the wait again');
+  t.equal(machineOf(restore(first)).fullGraceMs, TTL_MS);
+});
+
 t.test('the whole estimate is passed on, also late in the wait', async (t) => {
   const node = restore(oldCluster(), 100_000);
   node.pass(110_000);
