@@ -1,5 +1,6 @@
 package holdfast;
 
+import static holdfast.FakeBalancer.PROBE;
 import static holdfast.FakeBalancer.SILENT;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -17,10 +18,8 @@ class BalancerTest {
   /** The client connects at {@code first}. Its probe gets {@code later}, and then silent nodes. */
   private static void moveFrom(Node first, boolean isListed, Node next, List<Node> later)
       throws Exception {
-    try (var balancer = new FakeBalancer()) {
-      balancer.choices.addAll(Collections.nCopies(100, first));
+    try (var balancer = new FakeBalancer(first)) {
       try (var client = HoldfastClient.builder().endpoints(balancer.endpoint()).connect()) {
-        balancer.choices.clear();
         balancer.choices.add(next);
         balancer.choices.addAll(later);
         Shard shard = client.state.router.home();
@@ -39,7 +38,7 @@ class BalancerTest {
   private static void probeUntilLeft(Scheduler scheduler, Shard shard) throws Exception {
     var none = new Credentials(scheduler, null, null, null, false, false);
     var names = new HostNames(scheduler.threads, InetAddress::getAllByName);
-    var dials = new Dials(scheduler, new Dialer(scheduler.threads, none, names, "test"));
+    var dials = new Dials(scheduler, new Dialer(scheduler.threads, none, names, PROBE));
     dials.timeoutMs = 600_000;
     Connection old = scheduler.get(() -> shard.leader);
     scheduler.run(() -> new Probe(shard, old, dials).start());

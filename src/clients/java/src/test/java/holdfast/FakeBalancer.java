@@ -24,9 +24,17 @@ final class FakeBalancer implements AutoCloseable {
 
   private static final Field OPERATION = Field.required(2, "operation", Field.ValueType.ROW);
   private static final Field COMMAND = Field.required(0, "command", Field.ValueType.NUMBER);
+  private static final Field CLIENT_NAME =
+      Field.required(Schema.HelloRequest.CLIENT_NAME, "client_name", Field.ValueType.TEXT);
 
-  /** The nodes for the next connections. Further ones are silent. */
+  /** The client name that gets {@link #choices}. The client's own dials must not use them up. */
+  static final String PROBE = "probe";
+
+  /** The nodes for the probe's next connections. Further ones are silent. */
   final Queue<Node> choices = new ConcurrentLinkedQueue<>();
+
+  /** The node for all other connections. */
+  private final Node usual;
 
   private final ServerSocket server = new ServerSocket(0, 50, InetAddress.getLoopbackAddress());
   private final Sockets sockets = new Sockets();
@@ -34,7 +42,8 @@ final class FakeBalancer implements AutoCloseable {
   /** All nodes advertise this port, which never answers. */
   private final ServerSocket advertised = new ServerSocket(0, 50, server.getInetAddress());
 
-  FakeBalancer() throws IOException {
+  FakeBalancer(Node usual) throws IOException {
+    this.usual = usual;
     new Thread(this::acceptAll).start();
   }
 
@@ -54,18 +63,19 @@ final class FakeBalancer implements AutoCloseable {
       while (true) {
         Socket socket = server.accept();
         sockets.add(socket);
-        Node node = choices.poll();
-        if (node != null && node.id() != SILENT.id()) {
-          new Thread(() -> serve(socket, node)).start();
-        }
+        new Thread(() -> serve(socket)).start();
       }
     } catch (IOException closed) {
       // The test is over.
     }
   }
 
-  private void serve(Socket socket, Node first) {
-    Node node = first;
+  private Node choose(Row hello) {
+    return PROBE.equals(hello.text(CLIENT_NAME)) ? choices.poll() : usual;
+  }
+
+  private void serve(Socket socket) {
+    Node node = null;
     try {
       socket.setTcpNoDelay(true);
       var in = new DataInputStream(socket.getInputStream());
@@ -73,7 +83,10 @@ final class FakeBalancer implements AutoCloseable {
       while (true) {
         for (Row request : Unpacker.readFrame(in)) {
           long command = request.row(OPERATION).number(COMMAND);
-          if (command == Schema.RelayRequest.COMMAND) {
+          node = node == null ? choose(request.row(OPERATION)) : node;
+          if (node == null || node.equals(SILENT)) {
+            return;
+          } else if (command == Schema.RelayRequest.COMMAND) {
             node = new Node(node.leaderId(), node.leaderId());
           }
           List<Object> reply = new ArrayList<>();
