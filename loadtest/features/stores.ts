@@ -1,9 +1,10 @@
 /** Starts the servers that the guards write to. */
 import { messageOf } from '../../src/collections/error-message.js';
 import type { Teardown } from '../../test/clients/teardown.js';
-import { PostgresServer } from '../../test/guards/servers/postgres-server.js';
+import { PostgresServer, programOf } from '../../test/guards/servers/postgres-server.js';
 import { RedisServer } from '../../test/guards/servers/redis-server.js';
 import { S3Server } from '../../test/guards/servers/s3-server.js';
+import { findProgram } from '../../test/integration/cluster/programs.js';
 import { EXIT_UNAVAILABLE, UsageError } from '../usage-error.js';
 import { type Case, GUARDS } from './plan.js';
 
@@ -14,6 +15,16 @@ const SERVERS = {
   sqlite: null,
   proxy: null,
 };
+
+/** Throws UsageError if the program of a store is missing. */
+export function requireStores(): void {
+  try {
+    programOf('postgres');
+    for (const name of ['redis-server', 'radosgw', 'ceph-mon', 'ceph-osd']) findProgram(name, name);
+  } catch (error) {
+    throw new UsageError(messageOf(error), EXIT_UNAVAILABLE);
+  }
+}
 
 /** Resolves with the workers' environment. Rejects with UsageError if a server is missing. */
 export async function startStores(

@@ -10,6 +10,7 @@ import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { compiledFile, projectFile, projectRoot } from '../../test/repo/paths.js';
 import { hasShim } from '../../test/shim/fsync-shim.js';
+import { requireStores } from '../features/stores.js';
 import { requireJavaPrograms } from '../java/programs.js';
 import { requirePrograms } from '../languages/programs.js';
 import { readCommit } from '../meters/machine.js';
@@ -49,6 +50,7 @@ function checkMachine(commit: string): void {
   if (problems.length > 0) throw new UsageError(problems.join('\n'), EXIT_UNAVAILABLE);
   requirePrograms();
   requireJavaPrograms();
+  requireStores();
   requireNetworkPrograms([...HOLDFAST_CLIENTS, ...ETCD_CLIENTS]);
 }
 
