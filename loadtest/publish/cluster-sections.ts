@@ -45,8 +45,7 @@ function searchOrigin(on: Results['sustained_on']): string[] {
   return [
     `These rounds ran on ${on.date} with commit \`${on.commit}\` and Node ${node}, apart from the
 other figures, so do not compare them with those. The nodes and the load shared ${cores} cores of
-${cpu}, with ${gib} GiB and Linux ${kernel}.
-They come from \`npm run bench:publish -- --search\`.`,
+${cpu}, with ${gib} GiB and Linux ${kernel}.`,
   ];
 }
 

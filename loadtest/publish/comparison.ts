@@ -68,8 +68,7 @@ function inLanguage({ runs }: Results, language: Language, callers: Callers): Gr
     const rate = { median: 2 * median, min: 2 * min, max: 2 * max };
     return { service, rate, p50Ms: measure('_p50_ms').median, p99Ms: measure('_p99_ms').median };
   };
-  const others = language.others.filter((id) => `${key}_on_${id}` in runs.languages.measures);
-  return { client: language.name, own: of('holdfast'), others: others.map(of) };
+  return { client: language.name, own: of('holdfast'), others: language.others.map(of) };
 }
 
 function http({ runs }: Results, callers: Callers): Group {

@@ -35,7 +35,6 @@ function rate(
 }
 
 export function featuresSection({ runs }: Results): string[] {
-  if (!Object.hasOwn(runs, 'features')) return [];
   const run = runs.features;
   const clients = Object.keys(INTERFACES) as InterfaceName[];
   const guards: readonly FeatureName[] = GUARDS;
@@ -58,7 +57,7 @@ use of a lock is two operations. The command had ${manyCallersOf('command')} cal
 other interface had ${many}. All rounds ran on the same nodes. A cell is empty if that case was
 not measured.`,
     table(['feature', ...clients.map((client) => TITLES[client])], [alone, ...rows]),
-    'Under a guard, the store takes most of the time. These writes came from TypeScript.',
+    'A guarded write also waits for its store. These writes came from TypeScript.',
     table(['uses a second', '1 caller', `${many} callers`], writes),
   ];
 }

@@ -1,4 +1,5 @@
 /** Runs the plan, and reduces its reports to the published results. */
+import { isDeepStrictEqual } from 'node:util';
 import { describeLoss, isLostRound } from '../cluster/leader-loss.js';
 import type { Baseline } from '../meters/baseline.js';
 import { readMachine } from '../meters/machine.js';
@@ -6,7 +7,7 @@ import { isSound } from '../reports/report.js';
 import type { Summary } from '../rounds/rounds.js';
 import { UsageError } from '../usage-error.js';
 import { RUNS } from './plan.js';
-import type { Results, RunResult, Search } from './results.js';
+import type { Origin, Results, RunResult, Search } from './results.js';
 import {
   type Attempt,
   isValidRound,
@@ -32,7 +33,15 @@ function isValidRun(report: Summary): boolean {
   return report.profile in PUBLISHED_OF || isSound(report);
 }
 
-function resultOf(report: Summary): RunResult {
+function originOf({ commit, at, machine }: Summary): Origin {
+  return { commit, date: at.slice(0, 10), machine };
+}
+
+function isSameMachine(report: Summary, other: Summary): boolean {
+  return isDeepStrictEqual(report.machine, other.machine);
+}
+
+function resultOf(report: Summary, first: Summary): RunResult {
   const measures = Object.entries(report.measures)
     .filter(([name]) => PUBLISHED_OF[report.profile]?.test(name) ?? true)
     .map(([name, { median, min, max }]) => {
@@ -45,6 +54,7 @@ function resultOf(report: Summary): RunResult {
     measures: Object.fromEntries(measures),
     systems: report.comparison ?? [],
     versions: (report['versions'] ?? []) as string[],
+    ...(!isSameMachine(report, first) && { measured_on: originOf(report) }),
   };
 }
 
@@ -82,7 +92,7 @@ export async function measureSustained(
   return { sustained, sustained_on: { commit, date, machine: readMachine() } };
 }
 
-/** Throws UsageError if a run is invalid, or if the code changed between two runs. */
+/** Throws UsageError if a run is invalid, if the code changed, or if the search changed machines. */
 export async function measureAll(runBench: RunRound, version: string): Promise<Results> {
   const reports: Summary[] = [];
   const run: RunRound = async (flags, round) => {
@@ -99,10 +109,20 @@ export async function measureAll(runBench: RunRound, version: string): Promise<R
       const advice = 'Nothing was published. Run the command again to continue from here.';
       throw new UsageError(`${why}This run was invalid: ${flags}. ${advice}`, EXIT_INVALID);
     }
-    runs[name] = resultOf(report);
+    runs[name] = resultOf(report, reports[0] as Summary);
   }
   const sustained = await searchSustained(run);
-  const { commit, at, machine, cluster } = reports[0] as Summary;
-  const about = { commit, version, date: at.slice(0, 10), machine, node_flags: cluster.settings };
-  return { ...about, runs: runs as Results['runs'], sustained };
+  const [first, last] = [reports[0], reports.at(-1)] as [Summary, Summary];
+  if (!reports.slice(Object.keys(RUNS).length).every((round) => isSameMachine(round, last))) {
+    const advice = 'Delete dist-test/bench/publish, and run the command again.';
+    throw new UsageError(`The search ran on two machines. ${advice}`, EXIT_INVALID);
+  }
+  return {
+    ...originOf(first),
+    version,
+    node_flags: first.cluster.settings,
+    runs: runs as Results['runs'],
+    sustained,
+    ...(!isSameMachine(last, first) && { sustained_on: originOf(last) }),
+  };
 }

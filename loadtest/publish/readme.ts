@@ -60,6 +60,10 @@ export function readmeFigures(results: Results): string {
     'one caller, median ms: Holdfast / other',
     `${MANY_CALLERS} callers, operations a second`,
   ];
-  const paragraphs = [rateSummary(results), failoverSummary(results)].map(reflow);
+  const isMixed = Object.values(results.runs).some((run) => run.measured_on !== undefined);
+  const caution = isMixed
+    ? ['The rows come from different machines, so compare within a row.']
+    : [];
+  const paragraphs = [...caution, rateSummary(results), failoverSummary(results)].map(reflow);
   return [table(head, [javaRow(results), ...rows]), ...paragraphs].join('\n\n');
 }

@@ -19,7 +19,11 @@ export interface RunResult {
   readonly systems: readonly PeerResult[];
   /** Of `languages`, `java` and `network`; otherwise empty. */
   readonly versions: readonly string[];
+  /** Present if the run was on another machine than the first run. */
+  readonly measured_on?: Origin;
 }
+
+export type Origin = Pick<Results, 'commit' | 'date' | 'machine'>;
 
 export interface Results {
   readonly commit: string;
@@ -30,7 +34,7 @@ export interface Results {
   readonly runs: Readonly<Record<RunName, RunResult>>;
   readonly sustained: readonly Attempt[];
   /** Present if the sustained rate was measured apart from the runs. */
-  readonly sustained_on?: Pick<Results, 'commit' | 'date' | 'machine'>;
+  readonly sustained_on?: Origin;
 }
 
 /** The result of a search for the sustained rate alone. */

@@ -3,7 +3,7 @@ import t from 'tap';
 import type { LostRound } from '../../../loadtest/cluster/leader-loss.js';
 import { casesOf, type FeaturePlan } from '../../../loadtest/features/plan.js';
 import { featureMeasures } from '../../../loadtest/features/results.js';
-import { processorOf } from '../../../loadtest/meters/machine.js';
+import { processorOf, readMachine } from '../../../loadtest/meters/machine.js';
 import type { NetworkPlan } from '../../../loadtest/network/plan.js';
 import { networkMeasures } from '../../../loadtest/network/results.js';
 import { parseBench } from '../../../loadtest/options.js';
@@ -23,6 +23,7 @@ import { type Fields, JAVA_FIELDS, LANGUAGE_FIELDS, resultOf } from './made-up-r
 
 const SAMPLE = { ops_per_second: 500, p50_ms: 3, p99_ms: 7, client_cpu_us_per_op: 3 };
 const { latency_ms: LATENCY, commit: COMMIT } = resultOf('--profile headline', [{}]).report;
+const ORIGIN = { commit: COMMIT, machine: readMachine() };
 
 function p99(ms: number): Fields {
   return { latency_ms: { ...LATENCY, p99: ms } };
@@ -46,7 +47,7 @@ function networkReport({ scenes, clients }: NetworkPlan): Summary {
       return { round: 1, scene, client, figures: { gap_ms: gapMs, return_ms: Infinity, ...lost } };
     }),
   );
-  const report = { profile: 'network', commit: COMMIT, command: 'network' };
+  const report = { ...ORIGIN, profile: 'network', command: 'network' };
   return JSON.parse(JSON.stringify({ ...report, measures: networkMeasures(samples) }));
 }
 
@@ -56,7 +57,7 @@ function featuresReport(plan: FeaturePlan): Summary {
   const samples = casesOf(plan, null).map((each) => {
     return { ...each, ...costs, per_second: 10 * each.callers };
   });
-  const report = { profile: 'features', commit: COMMIT, command: 'features' };
+  const report = { ...ORIGIN, profile: 'features', command: 'features' };
   return JSON.parse(JSON.stringify({ ...report, measures: featureMeasures(samples, []) }));
 }
 
@@ -143,6 +144,23 @@ t.test('a processor is named with its family and model, where Linux gives them',
   const info = 'vendor_id\t: GenuineIntel\ncpu family\t: 6\nmodel\t\t: 85\nmodel name\t: Xeon\n';
   t.equal(processorOf('Xeon', info), 'Xeon (family 6, model 85)');
   t.equal(processorOf('Neoverse-N1', 'CPU part\t: 0xd0c\n'), 'Neoverse-N1');
+});
+
+t.test('a measurement that was continued on another machine names both', async (t) => {
+  const machine = { ...readMachine(), cpu: 'Other CPU' };
+  const pagesOf = async (moved: RegExp): Promise<string[]> => {
+    const run = async (flags: string) => reportOf(flags, moved.test(flags) ? { machine } : {});
+    const files = publishedFiles(await measureAll(run, '1'));
+    const names = ['README.md', 'docs/BENCHMARKS.md'];
+    return names.map((name) => String(files.get(name)).replaceAll('\n', ' '));
+  };
+  const [readme, page] = await pagesOf(/profile (java|open-loop)/);
+  t.match(readme, 'The rows come from different machines');
+  t.match(readme, 'It was measured apart');
+  t.match(page, /The profile `java` ran on \S+ on another machine, with \d+ cores of Other CPU/);
+  t.match(page, /These rounds ran on .* cores of Other CPU/);
+  for (const text of await pagesOf(/nothing/)) t.notMatch(text, /(another|different) machine/);
+  await t.rejects(pagesOf(/--rate 100000 /), /search ran on two machines/);
 });
 
 t.test('nothing is published from an invalid run, a skipped peer or two commits', async (t) => {
