@@ -3,12 +3,12 @@
  *
  * Invariant: the longer of the allowed hold and the estimate outlasts every lease and lock delay
  * that the old cluster can have promised under this state's settings and policies. That includes
- * those of an earlier cluster, for which this state was still waiting.
+ * those of an earlier cluster, until this state has granted a lock in its place.
  */
 
 import type { Settings } from '../../schema/settings.js';
 import { type TtlLimits, ttlRangeOf } from './access/policy-rules.js';
-import { isWaitingAfterRestore, restoreOf } from './access/restore-mark.js';
+import { hasGrantedSinceRestore, isWaitingAfterRestore, restoreOf } from './access/restore-mark.js';
 import type { MachineState } from './machine-state.js';
 
 /** The longest TTL that the settings or a policy allow, with the longest lock delay, in ms. */
@@ -31,7 +31,9 @@ function owedMs(state: MachineState, allowedMs: number): number {
   const { shards, grantsFrom, now } = state;
   const record = restoreOf(state);
   const leftMs = Math.max(grantsFrom - now, shards.isAttached ? 0 : shards.restoredGraceMs);
-  if (record === undefined || !isWaitingAfterRestore(state)) return leftMs;
+  // Only a grant shows that the wait is over, because a node's own wait is not in the state.
+  const isOver = hasGrantedSinceRestore(state) && !isWaitingAfterRestore(state);
+  if (record === undefined || isOver) return leftMs;
   // Not only the rest is owed, because a call from an old node begins the whole period again.
   const periodMs = Math.max(record.graceMs, leftMs);
   if (periodMs > allowedMs) return periodMs;

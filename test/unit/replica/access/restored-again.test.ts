@@ -126,6 +126,25 @@ t.test('a cluster that was never opened passes its wait on after the period', as
   t.equal(machineOf(restore(first)).fullGraceMs, TTL_MS);
 });
 
+t.test('an open cluster passes its wait on until its first grant', async (t) => {
+  const old = oldCluster();
+  const [lease] = old.root.call(old.acquire('a', { ttlMs: TTL_MS })).fields;
+  old.change(Commands.SettingsSet, { changes: LOWERED });
+  const first = restore(old);
+  for (let count = 0; count < 2; count += 1) {
+    passBoth(old, first, 35_000);
+    t.equal(outcomeOf(old.root.call(operationOf(Commands.Renew, { lease } as never))), 'OK');
+  }
+  const second = restore(first);
+  second.replica.predecessor.judge(OLD_ID);
+  passBoth(old, second, TTL_MS - 5_000);
+  t.equal(outcomeOf(acquire(old)), 'LOCK_BUSY', 'the old lease lasts');
+  t.not(outcomeOf(acquire(second)), 'OK', 'so the newest cluster grants nothing');
+  t.equal(outcomeOf(first.root.call(first.acquire('a', { ttlMs: 1_000 }))), 'OK');
+  first.pass(3_000);
+  t.equal(machineOf(first).greatestTtlMs, 5_000, 'nothing is owed after a grant has ended');
+});
+
 t.test('the whole estimate is passed on, also late in the wait', async (t) => {
   const node = restore(oldCluster(), 100_000);
   node.pass(110_000);
