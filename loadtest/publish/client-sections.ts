@@ -129,7 +129,7 @@ and batches raised the rate ${cell(run, 'batched_over_unbatched')} times.`,
     `**The default settings bound HTTP, Python and Go at ${httpAcquiresMax()} acquires a second,**
 with or without batches, because the nodes
 [store each result](operations/capacity.md#stored-results). These runs had no
-sequences, and raised \`freeResultsMax\` to ${format(BATCH_RESULTS_MAX)}. A run of a few seconds
-does not reach that bound.`,
+sequences, and raised \`freeResultsMax\` to ${format(BATCH_RESULTS_MAX)}, so that
+the bound did not apply.`,
   ];
 }

@@ -127,7 +127,8 @@ export function leaderCpuSection({ sustained }: Results): string[] {
     '## The leader’s CPU time',
     `When each node has its own machine, the leader’s main thread limits the rate. These times are
 from the rounds at ${format(reached)} operations a second, in which a log entry held about
-${format(batch.median)} operations. They include the time in the kernel.`,
+${format(batch.median)} operations. They include the time in the kernel. At lower rates, the leader
+spends its spare time on smaller entries, so an operation costs more.`,
     table(
       ['part of the leader', 'CPU time for an operation, µs'],
       [
@@ -135,7 +136,7 @@ ${format(batch.median)} operations. They include the time in the kernel.`,
         ['whole process', withRange(whole)],
       ],
     ),
-    `To size a machine, multiply your rate by these times. The main thread must fit on one core, and
+    `For the least CPU time that a rate needs, multiply it by these times. The main thread must fit on one core, and
 the whole process on all of them. On this processor, the main thread would be full at about
 ${rateAt(100)} operations a second. Plan with ${PLANNED_PERCENT} % of that, or
 ${rateAt(PLANNED_PERCENT)}, so that the queue drains after a pause. **These two rates are

@@ -1,6 +1,6 @@
 /** The section of the Benchmarks page about the time for which a failure stops the locks. */
 import { table } from '../../test/docs/generate/markdown-table.js';
-import { type ClientName, HOLDFAST_CLIENTS, LEASE_TTLS_S } from '../network/plan.js';
+import { type ClientName, LEASE_TTLS_S } from '../network/plan.js';
 import { cell, median, seconds } from './cells.js';
 import { PUBLISHED_OUTAGES } from './plan.js';
 import { measureOf, type Results, type RunResult } from './results.js';
@@ -21,11 +21,6 @@ function lostTtls(network: RunResult, client: string): string {
     SCENES.some((scene) => measureOf(network, `${scene}.${client}.lost_${ttlS}s`).max > 0),
   );
   return lost.map((ttlS) => `${ttlS} s`).join(', ') || 'none';
-}
-
-/** The median gap of each of Holdfast's clients in one scene. */
-export function holdfastGapsMs(network: RunResult, scene: string): number[] {
-  return HOLDFAST_CLIENTS.map((client) => measureOf(network, `${scene}.${client}.gap_ms`).median);
 }
 
 export function failoverSection({ runs: { network, failover, snapshot } }: Results): string[] {

@@ -54,8 +54,9 @@ export function featuresSection({ runs }: Results): string[] {
     '## Features',
     `This table shows what a feature costs beside a plain lock. It counts **uses a second**, and one
 use of a lock is two operations. The command had ${manyCallersOf('command')} callers, and every
-other interface had ${many}. All rounds ran on the same nodes. A cell is empty if that case was
-not measured.`,
+other interface had ${many}. Compare within a column, because the method differs from that above:
+all rounds ran on the same nodes, names had random lengths, and HTTP was called with \`node:http\`.
+A cell is empty if that case was not measured.`,
     table(['feature', ...clients.map((client) => TITLES[client])], [alone, ...rows]),
     'A guarded write also waits for its store. These writes came from TypeScript.',
     table(['uses a second', '1 caller', `${many} callers`], writes),

@@ -2,13 +2,13 @@
 import { MS_PER_S } from '../../src/collections/units.js';
 import { table } from '../../test/docs/generate/markdown-table.js';
 import { MANY_CALLERS } from '../languages/plan.js';
-import { ETCD_CLIENTS } from '../network/plan.js';
+import { ETCD_CLIENTS, HOLDFAST_CLIENTS } from '../network/plan.js';
 import { format, spreadOf } from '../reports/spread.js';
 import { reflow } from './cells.js';
 import { httpAcquiresMax } from './client-sections.js';
 import { searchOutcome } from './cluster-sections.js';
 import { type Figures, type Group, groupsOf } from './comparison.js';
-import { holdfastGapsMs } from './failover-section.js';
+import { PUBLISHED_OUTAGES } from './plan.js';
 import { measureOf, type Results } from './results.js';
 import { DESIGN_RATE, sustainedRate } from './sustained.js';
 
@@ -36,19 +36,22 @@ function rateSummary({ sustained, sustained_on: on }: Results): string {
   const comparison = `That ${verdict} the design rate of ${format(DESIGN_RATE)}.`;
   return `${searchOutcome(sustained)} ${comparison}${apart}
 A load generator sent the requests, and the rate depends heavily on the processor.
-Such rates need the TypeScript or Java client. By default, the others are
+One client reaches less. By default, HTTP, Python and Go are
 [bounded](docs/operations/capacity.md#stored-results) at ${httpAcquiresMax()} acquires a second.`;
 }
 
 function failoverSummary({ runs: { network } }: Results): string {
   const inSeconds = (ms: number): string => (ms / MS_PER_S).toFixed(2);
-  const { min, max } = spreadOf(holdfastGapsMs(network, 'leader-vanishes'));
-  const own = [...new Set([min, max].map(inSeconds))].join(' to ');
-  const [etcd, tuned] = ETCD_CLIENTS.map((client) =>
-    inSeconds(measureOf(network, `leader-vanishes.${client}.gap_ms`).median),
-  );
-  return `When the leader’s machine vanished, the clients took locks again after a median of
-**${own} s**. etcd’s took ${etcd} s, or ${tuned} s with Holdfast’s timers.`;
+  const rangeOf = (clients: readonly string[]): string => {
+    const gapsMs = Object.keys(PUBLISHED_OUTAGES).flatMap((scene) =>
+      clients.map((client) => measureOf(network, `${scene}.${client}.gap_ms`).median),
+    );
+    const { min, max } = spreadOf(gapsMs);
+    return [...new Set([min, max].map(inSeconds))].join(' to ');
+  };
+  const [etcd, tuned] = ETCD_CLIENTS.map((client) => rangeOf([client]));
+  return `When the leader was killed or vanished, the clients took locks again after a median of
+**${rangeOf(HOLDFAST_CLIENTS)} s**. etcd’s took ${etcd} s, or ${tuned} s with Holdfast’s timers.`;
 }
 
 export function readmeFigures(results: Results): string {

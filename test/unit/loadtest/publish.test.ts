@@ -113,7 +113,7 @@ t.test('the planned runs fill the pages, which say where Holdfast falls short', 
   t.match(page, '| etcd, Go | 1,600 | 1,500 | 1,600 | 3 s |');
   t.match(page, '| one operation | 500 | 7 |');
   const readme = files.get('README.md')?.replaceAll('\n', ' ');
-  t.match(readme, '**0.50 to 0.70 s**. etcd’s took 1.50 s, or 0.80 s with');
+  t.match(readme, '**0.50 to 0.80 s**. etcd’s took 1.50 to 1.60 s, or 0.80 to 0.90 s with');
   t.match(readme, 'at 50,000 acquires a second');
   t.match(readme, /A load generator sent the requests, and the rate depends .* on the processor/);
 });
