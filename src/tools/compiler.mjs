@@ -6,7 +6,8 @@ import os from 'node:os';
 import path from 'node:path';
 import { root } from './project.mjs';
 
-const COMPILER = path.join(root, 'node_modules/typescript-native/bin/tsc');
+/** Not bin/tsc, which has no extension, so a loader in NODE_OPTIONS can take it for CommonJS. */
+const COMPILER = path.join(root, 'node_modules/typescript-native/lib/tsc.js');
 const OUTPUT_BYTES_MAX = 256 << 20;
 
 /** Compiler options with which each file is compiled by itself, without reading its imports. */

@@ -39,7 +39,7 @@ function smallProject(t: Test) {
   };
   for (const [file, text] of Object.entries(SOURCES)) write(`src/${file}`, text);
   const native = 'node_modules/typescript-native';
-  const launcher = ['bin', 'lib', 'package.json'].map((part) => `${native}/${part}`);
+  const launcher = ['lib', 'package.json'].map((part) => `${native}/${part}`);
   for (const file of [...COPIED, 'src/tools', ...launcher]) {
     fs.cpSync(projectFile(file), inside(file), { recursive: true });
   }
