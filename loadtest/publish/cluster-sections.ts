@@ -136,7 +136,8 @@ spends its spare time on smaller entries, so an operation costs more.`,
         ['whole process', withRange(whole)],
       ],
     ),
-    `For the least CPU time that a rate needs, multiply it by these times. The main thread must fit on one core, and
+    `For the least CPU time that a rate needs, multiply it by these times.
+The main thread must fit on one core, and
 the whole process on all of them. On this processor, the main thread would be full at about
 ${rateAt(100)} operations a second. Plan with ${PLANNED_PERCENT} % of that, or
 ${rateAt(PLANNED_PERCENT)}, so that the queue drains after a pause. **These two rates are

@@ -92,7 +92,7 @@ export async function measureSustained(
   return { sustained, sustained_on: { commit, date, machine: readMachine() } };
 }
 
-/** Throws UsageError if a run is invalid, if the code changed, or if the search changed machines. */
+/** Throws UsageError if a run is invalid, the code changed, or the search changed machines. */
 export async function measureAll(runBench: RunRound, version: string): Promise<Results> {
   const reports: Summary[] = [];
   const run: RunRound = async (flags, round) => {

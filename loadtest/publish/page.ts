@@ -83,8 +83,9 @@ measured, and ZooKeeper only from Java. Each client ran beside these libraries:`
     `- **Go:** etcd’s \`concurrency.Mutex\`, built with ${used('go1')}, with one session,
   connected to the leader.
 - **Python:** the \`Lock\` of ${used('python-etcd3')} on ${used('Python')}, connected
-  to the leader. The \`Lock\` of redis-py (${used('redis ')} with ${used('hiredis')}) ran on one server
-  with either of Redlock’s settings. It waits for no majority, and has no token and no renewal.
+  to the leader. The \`Lock\` of redis-py (${used('redis ')} with ${used('hiredis')}) ran on
+  one server with either of Redlock’s settings. It waits for no majority, and has no
+  token and no renewal.
 - **HTTP:** autocannon sends to each service’s leader. Through etcd’s JSON gateway, an acquire is
   one transaction under a shared lease, and a release is a delete.
 - **TypeScript:** ${versionOf('etcd3')}, and ${redlock}.
