@@ -1,12 +1,12 @@
 /**
  * How long a restored cluster waits for the leases of the state that it replaces (I2).
  *
- * Invariant: the longer of the allowed hold and the estimate outlasts every lease and lock delay
- * that the old cluster can have promised under this state's settings and policies. That includes
- * those of an earlier cluster, until this state has granted a lock in its place.
+ * Invariant: the period of a restore outlasts every lease and lock delay that the old cluster can
+ * have promised under this state's settings and policies. That includes those of an earlier
+ * cluster, until this state has granted a lock in its place.
  */
 
-import type { Settings } from '../../schema/settings.js';
+import { SETTING_RANGES, type Settings } from '../../schema/settings.js';
 import { type TtlLimits, ttlRangeOf } from './access/policy-rules.js';
 import { hasGrantedSinceRestore, isWaitingAfterRestore, restoreOf } from './access/restore-mark.js';
 import type { MachineState } from './machine-state.js';
@@ -26,14 +26,36 @@ export function allowedHoldOf({
   return allowedHoldMs(settings, access.all('policy').values());
 }
 
+/** The grace period of a restore of `source` as the shard with the number `self`. */
+export function restorePeriodMs(
+  source: Pick<MachineState, 'settings' | 'access' | 'shards'>,
+  estimateMs: number,
+  self: number,
+): number {
+  const periodMs = Math.max(estimateMs, allowedHoldOf(source));
+  if (self === source.shards.self) return periodMs;
+  // Another shard's state knows none of this one's leases, which may be older than the settings.
+  const { leaseTtlMsGreatest: lease, sessionTtlMsGreatest: session } = SETTING_RANGES;
+  return Math.max(periodMs, Math.max(lease.greatest, session.greatest) + lease.greatest);
+}
+
+/** Who asks for the estimate: the restore of a backup, or a rejoin that asks a running shard. */
+type Use = 'backup' | 'rejoin';
+
+function owesWholeWait(state: MachineState, use: Use): boolean {
+  const isWaiting = isWaitingAfterRestore(state);
+  // A detached shard reports its whole period apart from the estimate.
+  if (use === 'rejoin') return isWaiting && state.shards.isAttached;
+  // A node's own wait is not in the state, so only a grant shows that the wait is over.
+  return isWaiting || !hasGrantedSinceRestore(state);
+}
+
 /** What a state that is itself restored still owes to the leases of its predecessor. */
-function owedMs(state: MachineState, allowedMs: number): number {
+function owedMs(state: MachineState, allowedMs: number, use: Use): number {
   const { shards, grantsFrom, now } = state;
   const record = restoreOf(state);
   const leftMs = Math.max(grantsFrom - now, shards.isAttached ? 0 : shards.restoredGraceMs);
-  // Only a grant shows that the wait is over, because a node's own wait is not in the state.
-  const isOver = hasGrantedSinceRestore(state) && !isWaitingAfterRestore(state);
-  if (record === undefined || isOver) return leftMs;
+  if (record === undefined || !owesWholeWait(state, use)) return leftMs;
   // Not only the rest is owed, because a call from an old node begins the whole period again.
   const periodMs = Math.max(record.graceMs, leftMs);
   if (periodMs > allowedMs) return periodMs;
@@ -46,10 +68,10 @@ function owedMs(state: MachineState, allowedMs: number): number {
  * estimates how long the holder of a lease granted after the backup can still be at work. A minimum
  * hold is left out, because it protects no holder and would stop all other locks for as long.
  */
-export function greatestTtl(state: MachineState): number {
+export function greatestTtl(state: MachineState, use: Use): number {
   const { leases, waits, sessions, settings, now } = state;
   const allowedMs = allowedHoldOf(state);
-  let greatest = Math.max(settings.leaseTtlMsDefault, owedMs(state, allowedMs));
+  let greatest = Math.max(settings.leaseTtlMsDefault, owedMs(state, allowedMs, use));
   for (const { ttlMsDefault = 0, ttlMsMin = 0 } of state.access.all('policy').values()) {
     greatest = Math.max(greatest, ttlMsDefault, ttlMsMin);
   }

@@ -180,7 +180,12 @@ export class MachineReader {
 
   /** The largest TTL in the state, ms. */
   get greatestTtlMs(): number {
-    return greatestTtl(this.state);
+    return greatestTtl(this.state, 'backup');
+  }
+
+  /** What this shard adds to the estimate of a rejoin, ms. */
+  get rejoinEstimateMs(): number {
+    return greatestTtl(this.state, 'rejoin');
   }
 
   /**

@@ -14,7 +14,7 @@ import { hexOf, wordsOf } from '../../collections/bytes.js';
 import { MS_PER_S } from '../../collections/units.js';
 import { type RestoreMark, restoreOf, successorId } from '../../core/locks/access/restore-mark.js';
 import { OPERATION_VERSION, PRINCIPAL_CLUSTER } from '../../core/locks/command.js';
-import { allowedHoldOf } from '../../core/locks/grace-length.js';
+import { restorePeriodMs } from '../../core/locks/grace-length.js';
 import type { LockMachine } from '../../core/locks/lock-machine.js';
 import { revisionBumpOf } from '../../core/locks/revision-floors.js';
 import type { RestoredLayout, RestoreInputs } from '../../core/locks/snapshot/restored-state.js';
@@ -119,7 +119,11 @@ function graceWarnings({ graceMs }: NewClusterPlan, waitMs: number): string[] {
 
 async function inputsOf(plan: NewClusterPlan, mark: RestoreMark): Promise<RestoreInputs> {
   const { savedAt, revisionFloor, machine } = plan;
-  const graceMs = Math.max(mark.estimateMs, allowedHoldOf(machine));
+  const graceMs = restorePeriodMs(
+    machine,
+    mark.estimateMs,
+    (plan.placement ?? machine.shards).self,
+  );
   const secondsNow = (): number => Math.floor(Date.now() / MS_PER_S);
   // demandClockPast would refuse a correct clock in the second in which the state was saved.
   if (secondsNow() === savedAt) await delay(MS_PER_S);

@@ -33,7 +33,8 @@ export async function graceOf(
   plan: GracePlan,
 ): Promise<number> {
   const estimateMs = Math.max(plan.graceMs ?? 0, ...statuses.map((each) => each.grace_ms_needed));
-  const allowedMs = Math.max(...(await Promise.all(all.map(allowedAt))));
+  const periodsMs = statuses.map((each) => each.grace_ms_full ?? 0);
+  const allowedMs = Math.max(...periodsMs, ...(await Promise.all(all.map(allowedAt))));
   // A shard that an interrupted rejoin has attached reports only the grace that it has left.
   const leastMs = Math.max(estimateMs, ...statuses.map((each) => each.grace_ms_left));
   if (leastMs >= allowedMs || (await plan.trustsEstimate?.(leastMs))) return leastMs;

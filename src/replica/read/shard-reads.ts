@@ -42,6 +42,8 @@ export type ShardStatus = {
   readonly http_port: number | null;
   /** The greatest TTL plus lock delay here, or in the state that this shard was restored from. */
   readonly grace_ms_needed: number;
+  /** The period of its restore, without trust in that estimate. It is absent once attached. */
+  readonly grace_ms_full?: number;
   readonly grace_ms_left: number;
   readonly detour_ms_left: number;
   /** How many changes of the configuration a restored backup had seen. */
@@ -69,7 +71,8 @@ export function shardStatus(state: ReadContext): ShardStatus {
     old_clients: old.length,
     ...(old.length > 0 && { old_client_names: names.slice(0, OLD_CLIENTS_NAMED_MAX) }),
     http_port: options.httpPort ?? null,
-    grace_ms_needed: Math.max(machine.greatestTtlMs, shards.restoredGraceMs),
+    grace_ms_needed: Math.max(machine.rejoinEstimateMs, shards.restoredGraceMs),
+    ...(!shards.isAttached && { grace_ms_full: machine.fullGraceMs }),
     grace_ms_left: Math.max(0, machine.grantsFrom - now),
     detour_ms_left: Math.max(0, shards.detourUntil - now),
     restored_changes: sizeOf(syncOf(machine.access).restored),

@@ -146,7 +146,8 @@ export const SHARD_QUERIES = {
         'answer',
         'map',
         'feature_level, used, config_digest, old_clients, old_client_names, http_port, ' +
-          'grace_ms_needed, grace_ms_left, detour_ms_left, restored_changes, unknown_shards',
+          'grace_ms_needed, grace_ms_full, grace_ms_left, detour_ms_left, restored_changes, ' +
+          'unknown_shards',
       ),
     ],
   },

@@ -1,6 +1,6 @@
 /** The wait that begins again is as long as the first one, whatever the settings are. */
 import t from 'tap';
-import { allowedHoldOf } from '../../../../src/core/locks/grace-length.js';
+import { restorePeriodMs } from '../../../../src/core/locks/grace-length.js';
 import type { LockMachine } from '../../../../src/core/locks/lock-machine.js';
 import type { RestoredLayout } from '../../../../src/core/locks/snapshot/restored-state.js';
 import { Commands } from '../../../../src/schema/commands.js';
@@ -18,11 +18,10 @@ const oldCluster = () =>
   new LoneLeader({ ...SESSIONS, leaseTtlMsGreatest: TTL_MS }, undefined, null, 7);
 const acquire = (node: LoneLeader) => node.root.call(node.acquire('a'));
 
-/** With the grace period that ops/recovery/new-cluster.ts computes. */
 function restore(old: LoneLeader, leastMs = 0, placement?: RestoredLayout): LoneLeader {
   const machine = machineOf(old);
   const estimateMs = Math.max(machine.greatestTtlMs, leastMs);
-  const graceMs = Math.max(estimateMs, allowedHoldOf(machine));
+  const graceMs = restorePeriodMs(machine, estimateMs, machine.shards.self);
   const mark = { replaces: [OLD_ID], savedAt: 1, estimateMs, tokenHash: '' };
   const inputs = { unixSeconds: 2, ageSeconds: 1, revisionFloor: 0, graceMs, mark, placement };
   const node = new LoneLeader();

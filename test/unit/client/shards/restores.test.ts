@@ -1,0 +1,88 @@
+/** How long a restored shard waits after it has rejoined. */
+import t from 'tap';
+import { restorePeriodMs } from '../../../../src/core/locks/grace-length.js';
+import type { LockMachine } from '../../../../src/core/locks/lock-machine.js';
+import { rejoinShards } from '../../../../src/ops/shards/rejoin.js';
+import { withShards } from '../../../../src/ops/shards/shard-set.js';
+import { Commands } from '../../../../src/schema/commands.js';
+import { outcomeOf } from '../../replica/access/lone-leader.js';
+import { LoneShard, loneShards, WHO } from './lone-shards.js';
+
+type World = ReturnType<typeof loneShards>;
+
+const DAY_MS = 86_400_000;
+const LOWERED = ['lease', 'session']
+  .map((kind) => `${kind}TtlMsDefault=5000,${kind}TtlMsGreatest=5000`)
+  .join();
+
+const machineOf = ({ node }: LoneShard): LockMachine => Reflect.get(node.replica, 'state').machine;
+const acquire = ({ node }: LoneShard, fields = {}) =>
+  outcomeOf(node.root.call(node.acquire('a/x', fields)));
+
+/** Replaces `old` with a backup of `from`. `leastMs` is the operator's --grace. */
+function restore({ network }: World, old: LoneShard, idByte: number, from = old, leastMs = 0) {
+  const machine = machineOf(from);
+  const estimateMs = Math.max(leastMs, machine.greatestTtlMs);
+  const graceMs = restorePeriodMs(machine, estimateMs, old.number);
+  const mark = { replaces: [old.clusterId], savedAt: 1, estimateMs, tokenHash: '00' };
+  const { shards, tables } = machine.shards;
+  const placement = { shards, tables, self: old.number };
+  const inputs = { unixSeconds: 2, ageSeconds: 1, revisionFloor: 0, graceMs, mark, placement };
+  const fresh = new LoneShard(network, old.name, old.number, idByte);
+  const id = new Uint32Array(new Uint8Array(16).fill(idByte).buffer);
+  fresh.node.startFrom(machine.restored(inputs, id));
+  fresh.node.root = fresh.node.connect(null, {}, { versionMax: 2 });
+  network.reset(old.address);
+  network.servers.set(old.address, Object.assign(fresh, { address: old.address }));
+  return fresh;
+}
+
+/** Resolves with the grace period. */
+async function rejoin({ run, clock, network, main }: World, trusts: boolean): Promise<number> {
+  const plan = { unixSeconds: 1_800_000_000, trustsEstimate: async () => trusts };
+  const operator = { clock, dial: network.dial, deadlineMs: 2_000, ...WHO };
+  const rejoined = withShards(operator, [[main.address]], (set) => rejoinShards(set, plan));
+  return (await run(rejoined)).graceMs;
+}
+
+/** Shard a has a lease of a minute, although the settings now allow only 5 s. */
+function withLongLease(): World {
+  const world = loneShards();
+  world.join();
+  world.main.move('a/', world.a);
+  acquire(world.a, { ttlMs: 60_000 });
+  for (const { node } of world.all) node.change(Commands.SettingsSet, { changes: LOWERED });
+  return world;
+}
+
+for (const [from, periodMs] of [
+  ['a', 60_000],
+  ['b', 2 * DAY_MS],
+] as const) {
+  t.test(`shard a from a backup of ${from} outlasts a lease from before a lowering`, async (t) => {
+    const world = withLongLease();
+    const fresh = restore(world, world.a, 5, world[from]);
+    t.equal(await rejoin(world, false), periodMs);
+    await world.clock.advance(15_000);
+    t.equal(acquire(world.a), 'LOCK_BUSY', 'the old lease lasts');
+    t.equal(acquire(fresh), 'LOCK_BUSY', 'so the restored shard grants nothing');
+  });
+}
+
+t.test('the operator can trust the estimate of another shard’s backup', async (t) => {
+  const world = withLongLease();
+  restore(world, world.a, 5, world.b);
+  t.equal(await rejoin(world, true), 5_000);
+});
+
+t.test('an idle shard that waits no more does not lengthen the rejoin of another', async (t) => {
+  const world = loneShards();
+  world.join();
+  const a = restore(world, world.a, 5, world.a, DAY_MS);
+  await rejoin(world, false);
+  a.node.change(Commands.ShortenGrace, { graceMs: 0 });
+  await world.clock.advance(10_000);
+  restore(world, world.b, 7);
+  t.equal(await rejoin(world, true), 30_000);
+  t.equal(machineOf(a).greatestTtlMs, DAY_MS, 'its own backup still owes the wait');
+});
