@@ -98,9 +98,18 @@ t.test('the wait after a rejoin outlasts a policy that came after the backup', a
   await using client = await as(shards.token!, 'main');
   await client.settings.set({ leaseTtlMsGreatest: 700_000, sessionTtlMsGreatest: 700_000 }, WHY);
   await shards.json('shard', 'sync');
+  // Until its first grant, s1 would pass on the wait of its last restore.
+  await shards.json('shard', 'move', 'own/', '--to', 's1');
+  await client.withLock('own/1', LONG, () => {});
   const backup = await shards.backUp('s1');
   await client.policies.set('long/', { ttlMsMax: 7_200_000 }, WHY);
   const { endpointList } = await shards.restore('s1', backup);
   const { grace_ms } = await shards.rejoin('--at', endpointList, '--yes');
   t.equal(grace_ms, 7_900_000);
+});
+
+t.test('with another shard’s backup, the wait ignores the lowered settings', async (t) => {
+  const { endpointList } = await shards.restore('s1', await shards.backUp('main'), '--shard', 's1');
+  const { grace_ms } = await shards.rejoin('--at', endpointList);
+  t.equal(grace_ms, 48 * 3_600_000);
 });
