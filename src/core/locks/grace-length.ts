@@ -44,7 +44,7 @@ type Use = 'backup' | 'rejoin';
 
 function owesWholeWait(state: MachineState, use: Use): boolean {
   const isWaiting = isWaitingAfterRestore(state);
-  // A detached shard reports its whole period apart from the estimate.
+  // Until its first grant, a shard also reports its whole period apart from the estimate.
   if (use === 'rejoin') return isWaiting && state.shards.isAttached;
   // A node's own wait is not in the state, so only a grant shows that the wait is over.
   return isWaiting || !hasGrantedSinceRestore(state);

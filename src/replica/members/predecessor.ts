@@ -110,8 +110,9 @@ export class Predecessor {
       return;
     }
     // A member that is still replaying does not know yet that the cluster has granted.
-    if (!isShard && this.machine().hasGrantedSinceRestore) return;
-    if (!isShard) this.noteOldLeases();
+    const { hasGrantedSinceRestore } = this.machine();
+    if (!isShard && hasGrantedSinceRestore) return;
+    if (!hasGrantedSinceRestore) this.noteOldLeases();
     this.hasCalled = true;
     this.reports.set(nodeId, { caller: isShard ? Caller.Shard : Caller.Node, atMs: this.nowMs });
   }
@@ -134,6 +135,10 @@ export class Predecessor {
     if (this.shardCalledMs.size >= SHARDS_MAX) this.shardCalledMs.clear();
     this.hasCalled = true;
     this.shardCalledMs.set(from, this.nowMs);
+    // This shard may now own the caller's names, as main does after a restore of every shard.
+    const { shards, hasGrantedSinceRestore } = this.machine();
+    const isOld = shards.isAttached && this.unknownShards.includes(from);
+    if (isOld && !hasGrantedSinceRestore) this.noteOldLeases();
   }
 
   private noteOldLeases(calledMs = this.nowMs): void {

@@ -1,5 +1,7 @@
 /** Answers the queries about the shard map, and those that precede a change of it. */
+
 import { textBytes } from '../../collections/byte-text.js';
+import { restoreOf } from '../../core/locks/access/restore-mark.js';
 import { sizeOf } from '../../core/locks/sync/journal.js';
 import { syncOf } from '../../core/locks/sync/sync-state.js';
 import { layoutDigest } from '../../schema/shards/layout.js';
@@ -42,7 +44,7 @@ export type ShardStatus = {
   readonly http_port: number | null;
   /** The greatest TTL plus lock delay here, or in the state that this shard was restored from. */
   readonly grace_ms_needed: number;
-  /** The period of its restore, without trust in that estimate. It is absent once attached. */
+  /** The period of its restore, without trust in that estimate. Absent once it has granted. */
   readonly grace_ms_full?: number;
   readonly grace_ms_left: number;
   readonly detour_ms_left: number;
@@ -64,6 +66,7 @@ export function shardStatus(state: ReadContext): ShardStatus {
   const old = [...connections].filter((each) => each.hasHandshake && !each.knowsShards);
   const names = [...new Set(old.map(nameOf))];
   const { unknownShards } = state.predecessor;
+  const isUnused = restoreOf(machine) !== undefined && !machine.hasGrantedSinceRestore;
   return {
     feature_level: machine.featureLevel,
     used: machine.hasGranted,
@@ -72,7 +75,7 @@ export function shardStatus(state: ReadContext): ShardStatus {
     ...(old.length > 0 && { old_client_names: names.slice(0, OLD_CLIENTS_NAMED_MAX) }),
     http_port: options.httpPort ?? null,
     grace_ms_needed: Math.max(machine.rejoinEstimateMs, shards.restoredGraceMs),
-    ...(!shards.isAttached && { grace_ms_full: machine.fullGraceMs }),
+    ...(isUnused && { grace_ms_full: machine.fullGraceMs }),
     grace_ms_left: Math.max(0, machine.grantsFrom - now),
     detour_ms_left: Math.max(0, shards.detourUntil - now),
     restored_changes: sizeOf(syncOf(machine.access).restored),

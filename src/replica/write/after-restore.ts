@@ -4,8 +4,8 @@
  * Invariants:
  * - While a part of the old cluster calls, no acquire is admitted, and the grace period is neither
  *   shortened nor running. So no waiter is granted at its end either.
- * - After the last call of an old node, the whole wait begins again. From level 13 that is in the
- *   log, so it survives a restart and a change of leader.
+ * - After the last call of an old node or shard, the whole wait begins again. From level 13 that is
+ *   in the log, so it survives a restart and a change of leader.
  * - A shortened wait settles only the calls that the leader knew of when it admitted the request.
  * - From level 13, the revision counter jumps once more before the first grant (I2). Old nodes may
  *   have had an election, and so a jump, after this cluster's own.

@@ -4,6 +4,7 @@ import { restorePeriodMs } from '../../../../src/core/locks/grace-length.js';
 import type { LockMachine } from '../../../../src/core/locks/lock-machine.js';
 import { rejoinShards } from '../../../../src/ops/shards/rejoin.js';
 import { withShards } from '../../../../src/ops/shards/shard-set.js';
+import { Condition } from '../../../../src/replica/base/conditions.js';
 import { Commands } from '../../../../src/schema/commands.js';
 import { outcomeOf } from '../../replica/access/lone-leader.js';
 import { LoneShard, loneShards, WHO } from './lone-shards.js';
@@ -85,4 +86,44 @@ t.test('an idle shard that waits no more does not lengthen the rejoin of another
   restore(world, world.b, 7);
   t.equal(await rejoin(world, true), 30_000);
   t.equal(machineOf(a).greatestTtlMs, DAY_MS, 'its own backup still owes the wait');
+});
+
+/** Restores every shard, after which main owns every name. Resolves with the new main. */
+async function restoreAll(world: World): Promise<LoneShard> {
+  const [main] = world.all.map((shard, at) => restore(world, shard, 5 + at));
+  await rejoin(world, false);
+  return main!;
+}
+
+t.test('an idle shard keeps the period that only its backup knew', async (t) => {
+  const world = withLongLease();
+  const main = await restoreAll(world);
+  await world.clock.advance(65_000);
+  restore(world, main, 8, world.main);
+  t.equal(await rejoin(world, false), 60_000);
+});
+
+for (const heardBy of ['the leader', 'a follower']) {
+  t.test(`main waits again for an old shard that ${heardBy} hears late`, async (t) => {
+    const world = withLongLease();
+    const main = await restoreAll(world);
+    const { predecessor } = main.node.replica;
+    await world.clock.advance(50_000);
+    if (heardBy === 'a follower') predecessor.onReport(2, Condition.OldShardCalls);
+    else predecessor.onShardCall(world.main.clusterId, world.a.clusterId);
+    await world.clock.advance(55_000);
+    t.not(acquire(main), 'OK', 'the old shard may have renewed its lease when it called');
+    await world.clock.advance(30_000);
+    t.equal(acquire(main), 'OK');
+  });
+}
+
+t.test('a known shard that still uses the old id does not begin the wait again', async (t) => {
+  const world = withLongLease();
+  const a = restore(world, world.a, 5);
+  await rejoin(world, false);
+  await world.clock.advance(50_000);
+  a.node.replica.predecessor.onShardCall(world.a.clusterId, world.b.clusterId);
+  await world.clock.advance(15_000);
+  t.equal(acquire(a), 'OK');
 });
