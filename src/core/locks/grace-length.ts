@@ -11,6 +11,10 @@ import { type TtlLimits, ttlRangeOf } from './access/policy-rules.js';
 import { hasGrantedSinceRestore, isWaitingAfterRestore, restoreOf } from './access/restore-mark.js';
 import type { MachineState } from './machine-state.js';
 
+const { leaseTtlMsGreatest: LEASE, sessionTtlMsGreatest: SESSION } = SETTING_RANGES;
+/** The longest TTL with the longest lock delay that any settings allow. */
+export const HOLD_MS_MAX = Math.max(LEASE.greatest, SESSION.greatest) + LEASE.greatest;
+
 /** The longest TTL that the settings or a policy allow, with the longest lock delay, in ms. */
 export function allowedHoldMs(settings: Settings, policies: Iterable<TtlLimits>): number {
   const { leaseTtlMsGreatest, sessionTtlMsGreatest } = settings;
@@ -35,8 +39,7 @@ export function restorePeriodMs(
   const periodMs = Math.max(estimateMs, allowedHoldOf(source));
   if (self === source.shards.self) return periodMs;
   // Another shard's state knows none of this one's leases, which may be older than the settings.
-  const { leaseTtlMsGreatest: lease, sessionTtlMsGreatest: session } = SETTING_RANGES;
-  return Math.max(periodMs, Math.max(lease.greatest, session.greatest) + lease.greatest);
+  return Math.max(periodMs, HOLD_MS_MAX);
 }
 
 /** Who asks for the estimate: the restore of a backup, or a rejoin that asks a running shard. */

@@ -12,6 +12,7 @@ import { rightsOf } from '../access/authorize.js';
 import type { Connection, PendingRead } from '../connections/connection.js';
 import { ACCESS_PAGE_BYTES } from '../limits.js';
 import type { ReadContext } from './context.js';
+import { graceMsLeft } from './status.js';
 
 /** A prefix is part of a tenant's names, so a caller gets only those that its rules concern. */
 export function shardMap(state: ReadContext, { connection, query }: PendingRead): ShardMapPage {
@@ -76,7 +77,7 @@ export function shardStatus(state: ReadContext): ShardStatus {
     http_port: options.httpPort ?? null,
     grace_ms_needed: Math.max(machine.rejoinEstimateMs, shards.restoredGraceMs),
     ...(isUnused && { grace_ms_full: machine.fullGraceMs }),
-    grace_ms_left: Math.max(0, machine.grantsFrom - now),
+    grace_ms_left: shards.isAttached ? graceMsLeft(state) : 0,
     detour_ms_left: Math.max(0, shards.detourUntil - now),
     restored_changes: sizeOf(syncOf(machine.access).restored),
     ...(unknownShards.length > 0 && { unknown_shards: unknownShards }),

@@ -104,7 +104,7 @@ function readCounters(state: ReadContext): { [name: string]: number } {
 }
 
 /** Only the leader counts its wait for old nodes, as a follower's misses any shortening. */
-function graceMsLeft(state: ReadContext): number {
+export function graceMsLeft(state: ReadContext): number {
   const { grantsFrom, now } = state.machine;
   return Math.max(isServing(state) ? state.predecessor.waitMsLeft : 0, grantsFrom - now);
 }

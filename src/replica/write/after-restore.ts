@@ -6,6 +6,7 @@
  *   shortened nor running. So no waiter is granted at its end either.
  * - After the last call of an old node or shard, the whole wait begins again. From level 13 that is
  *   in the log, so it survives a restart and a change of leader.
+ * - No name is given to another shard during that wait, because that one would grant it.
  * - A shortened wait settles only the calls that the leader knew of when it admitted the request.
  * - From level 13, the revision counter jumps once more before the first grant (I2). Old nodes may
  *   have had an election, and so a jump, after this cluster's own.
@@ -91,8 +92,9 @@ export function followRestore(state: AdmissionContext): void {
 }
 
 /**
- * Refuses an acquire or a ShortenGrace while grants are held back, and then returns true. A retry
- * that has a stored result passes, unless a shortening is pending. It may close the open batch.
+ * Refuses an acquire, a ShortenGrace or a ShardGive while grants are held back, and then returns
+ * true. A retry that has a stored result passes, unless a shortening is pending. It may close the
+ * open batch.
  */
 export function refuseAfterRestore(
   state: AdmissionContext,
@@ -101,6 +103,11 @@ export function refuseAfterRestore(
 ): boolean {
   const { command, predecessor, access, machine } = state;
   const isAcquire = command.kind === CommandKind.Acquire;
+  if (command.kind === CommandKind.ShardGive && predecessor.waitMsLeft > 0) {
+    if (isDecided(state, command)) return false;
+    replyRefusal(state, connection, correlation, ErrorCode.Conflict, WAIT_TEXT);
+    return true;
+  }
   if (!isAcquire && command.kind !== CommandKind.ShortenGrace) return false;
   if (!isAcquire && isShortening(state)) {
     // This may be a retry of the pending request, and must not settle calls that came after that.

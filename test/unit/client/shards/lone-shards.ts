@@ -38,8 +38,9 @@ export class LoneShard implements FakeServer {
     readonly name: string,
     readonly number: number,
     idByte = number + 1,
+    level?: number,
   ) {
-    this.node = new LoneLeader({}, undefined, null, idByte);
+    this.node = new LoneLeader({}, undefined, null, idByte, undefined, level);
     this.node.pass(number * 3_000);
     this.node.root.close();
     this.node.root = this.node.connect(null, {}, { versionMax: 2 });
@@ -162,13 +163,13 @@ export class LoneShard implements FakeServer {
   }
 }
 
-export function loneShards() {
+export function loneShards(level?: number) {
   const clock = new FakeClock();
   const network = new FakeNetwork(clock);
   const all = [
-    new LoneShard(network, 'main', 0),
-    new LoneShard(network, 'a', 1),
-    new LoneShard(network, 'b', 2),
+    new LoneShard(network, 'main', 0, 1, level),
+    new LoneShard(network, 'a', 1, 2, level),
+    new LoneShard(network, 'b', 2, 3, level),
   ] as const;
   const [main, a, b] = all;
   const run = <Value>(promise: Promise<Value>): Promise<Value> => advanced(clock, promise);

@@ -2,9 +2,11 @@
 import t from 'tap';
 import { restorePeriodMs } from '../../../../src/core/locks/grace-length.js';
 import type { LockMachine } from '../../../../src/core/locks/lock-machine.js';
+import { Message, MessageKind } from '../../../../src/core/raft/message.js';
+import { movePrefix } from '../../../../src/ops/shards/move.js';
 import { rejoinShards } from '../../../../src/ops/shards/rejoin.js';
 import { withShards } from '../../../../src/ops/shards/shard-set.js';
-import { Condition } from '../../../../src/replica/base/conditions.js';
+import { Predecessor } from '../../../../src/replica/members/predecessor.js';
 import { Commands } from '../../../../src/schema/commands.js';
 import { outcomeOf } from '../../replica/access/lone-leader.js';
 import { LoneShard, loneShards, WHO } from './lone-shards.js';
@@ -29,7 +31,7 @@ function restore({ network }: World, old: LoneShard, idByte: number, from = old,
   const { shards, tables } = machine.shards;
   const placement = { shards, tables, self: old.number };
   const inputs = { unixSeconds: 2, ageSeconds: 1, revisionFloor: 0, graceMs, mark, placement };
-  const fresh = new LoneShard(network, old.name, old.number, idByte);
+  const fresh = new LoneShard(network, old.name, old.number, idByte, machine.featureLevel);
   const id = new Uint32Array(new Uint8Array(16).fill(idByte).buffer);
   fresh.node.startFrom(machine.restored(inputs, id));
   fresh.node.root = fresh.node.connect(null, {}, { versionMax: 2 });
@@ -47,8 +49,8 @@ async function rejoin({ run, clock, network, main }: World, trusts: boolean): Pr
 }
 
 /** Shard a has a lease of a minute, although the settings now allow only 5 s. */
-function withLongLease(): World {
-  const world = loneShards();
+function withLongLease(level?: number): World {
+  const world = loneShards(level);
   world.join();
   world.main.move('a/', world.a);
   acquire(world.a, { ttlMs: 60_000 });
@@ -103,20 +105,61 @@ t.test('an idle shard keeps the period that only its backup knew', async (t) => 
   t.equal(await rejoin(world, false), 60_000);
 });
 
-for (const heardBy of ['the leader', 'a follower']) {
-  t.test(`main waits again for an old shard that ${heardBy} hears late`, async (t) => {
-    const world = withLongLease();
+/** The part of a follower that notes calls. It has the leader's state, and answers heartbeats. */
+function followerOf({ clock }: World, leader: LoneShard): Predecessor {
+  const own = new Predecessor(() => machineOf(leader), { nowUs: () => leader.node.nowUs } as never);
+  const beat = (): void => {
+    if (machineOf(leader).featureLevel > 12) own.reviewLog(Number.POSITIVE_INFINITY);
+    const reply = new Message(MessageKind.HeartbeatReply, 2, 1);
+    Object.assign(reply, { hintTerm: own.condition, index: own.unloggedAgeMs });
+    leader.node.replica.onMessage(reply);
+    clock.later(100, beat);
+  };
+  beat();
+  return own;
+}
+
+for (const level of [12, 13]) {
+  for (const role of ['leader', 'follower']) {
+    t.test(`level ${level}: main waits again if its ${role} hears an old shard late`, async (t) => {
+      const world = withLongLease(level);
+      const main = await restoreAll(world);
+      const called = role === 'leader' ? main.node.replica.predecessor : followerOf(world, main);
+      await world.clock.advance(50_000);
+      called.onShardCall(world.main.clusterId, world.a.clusterId);
+      await world.clock.advance(55_000);
+      t.not(acquire(main), 'OK', 'the old shard may have renewed its lease when it called');
+      if (level === 12) main.node.change(Commands.ShortenGrace, { graceMs: 0 });
+      await world.clock.advance(30_000);
+      t.equal(acquire(main), 'OK');
+    });
+  }
+
+  t.test(`level ${level}: no name moves while main waits again`, async (t) => {
+    const world = withLongLease(level);
+    const { clock, network, run, a } = world;
     const main = await restoreAll(world);
-    const { predecessor } = main.node.replica;
-    await world.clock.advance(50_000);
-    if (heardBy === 'a follower') predecessor.onReport(2, Condition.OldShardCalls);
-    else predecessor.onShardCall(world.main.clusterId, world.a.clusterId);
-    await world.clock.advance(55_000);
-    t.not(acquire(main), 'OK', 'the old shard may have renewed its lease when it called');
-    await world.clock.advance(30_000);
-    t.equal(acquire(main), 'OK');
+    await clock.advance(65_000);
+    main.node.replica.predecessor.onShardCall(world.main.clusterId, a.clusterId);
+    await clock.advance(200);
+    const operator = { clock, dial: network.dial, deadlineMs: 2_000, ...WHO };
+    const plan = { prefix: 'a/', to: ['a'], timeoutMs: 2_000, allowsOldClients: true };
+    const move = withShards(operator, [[main.address]], (set) => movePrefix(set, plan));
+    await t.rejects(run(move), /the grace period of main lasts another/);
+    t.throws(() => main.give('a/', a), /CONFLICT/, 'nor if the command has checked already');
   });
 }
+
+t.test('a call that a follower heard before a trusted rejoin only pauses main', async (t) => {
+  const world = loneShards();
+  world.join();
+  const [main] = world.all.map((shard, at) => restore(world, shard, 5 + at));
+  followerOf(world, main!).onShardCall(world.main.clusterId, world.a.clusterId);
+  await world.clock.advance(5_000);
+  await rejoin(world, true);
+  await world.clock.advance(70_000);
+  t.equal(acquire(main!), 'OK');
+});
 
 t.test('a known shard that still uses the old id does not begin the wait again', async (t) => {
   const world = withLongLease();

@@ -131,7 +131,7 @@ export class LoneLeader {
   /** These four apply from the next `start` on. */
   hasWallClock = false;
   usesRuns = true;
-  featureLevel = FEATURE_LEVEL_MAX;
+  featureLevel: number;
   port: Partial<SecurityPort> = {};
   /** Its way to the other shards. */
   links: ShardLinkPort | undefined;
@@ -149,7 +149,9 @@ export class LoneLeader {
     /** Every byte of the cluster id. */
     readonly idByte = 1,
     private readonly stateBytesMax?: number,
+    featureLevel = FEATURE_LEVEL_MAX,
   ) {
+    this.featureLevel = featureLevel;
     this.start(false);
     this.lead();
   }
