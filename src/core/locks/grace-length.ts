@@ -11,9 +11,11 @@ import { type TtlLimits, ttlRangeOf } from './access/policy-rules.js';
 import { hasGrantedSinceRestore, isWaitingAfterRestore, restoreOf } from './access/restore-mark.js';
 import type { MachineState } from './machine-state.js';
 
+export const FEATURE_LEVEL_RESTART_GRACE = 13;
+
 const { leaseTtlMsGreatest: LEASE, sessionTtlMsGreatest: SESSION } = SETTING_RANGES;
 /** The longest TTL with the longest lock delay that any settings allow. */
-export const HOLD_MS_MAX = Math.max(LEASE.greatest, SESSION.greatest) + LEASE.greatest;
+const HOLD_MS_MAX = Math.max(LEASE.greatest, SESSION.greatest) + LEASE.greatest;
 
 /** The longest TTL that the settings or a policy allow, with the longest lock delay, in ms. */
 export function allowedHoldMs(settings: Settings, policies: Iterable<TtlLimits>): number {
@@ -30,16 +32,17 @@ export function allowedHoldOf({
   return allowedHoldMs(settings, access.all('policy').values());
 }
 
-/** The grace period of a restore of `source` as the shard with the number `self`. */
+/** The grace period of a restore of `source` as the shard `place.self`, or without shards. */
 export function restorePeriodMs(
-  source: Pick<MachineState, 'settings' | 'access' | 'shards'>,
+  source: Pick<MachineState, 'settings' | 'access' | 'shards' | 'featureLevel'>,
   estimateMs: number,
-  self: number,
+  place: { readonly self: number; readonly shards: readonly unknown[] } = source.shards,
 ): number {
-  const periodMs = Math.max(estimateMs, allowedHoldOf(source));
-  if (self === source.shards.self) return periodMs;
   // Another shard's state knows none of this one's leases, which may be older than the settings.
-  return Math.max(periodMs, HOLD_MS_MAX);
+  const isForeign = place.self !== source.shards.self;
+  // The rejoin may learn of such leases from other backups, but an older level cannot record that.
+  const isForgetful = place.shards.length > 0 && source.featureLevel < FEATURE_LEVEL_RESTART_GRACE;
+  return Math.max(estimateMs, allowedHoldOf(source), isForeign || isForgetful ? HOLD_MS_MAX : 0);
 }
 
 /** Who asks for the estimate: the restore of a backup, or a rejoin that asks a running shard. */

@@ -9,10 +9,8 @@
 
 import { Switch } from './access/records.js';
 import { restoreOf } from './access/restore-mark.js';
-import { allowedHoldOf } from './grace-length.js';
+import { allowedHoldOf, FEATURE_LEVEL_RESTART_GRACE } from './grace-length.js';
 import type { MachineState } from './machine-state.js';
-
-export const FEATURE_LEVEL_RESTART_GRACE = 13;
 
 /** A restarted grace period is at least the original one, as the old nodes' settings may differ. */
 export function fullGraceMs(state: MachineState): number {

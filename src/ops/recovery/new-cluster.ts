@@ -119,11 +119,7 @@ function graceWarnings({ graceMs }: NewClusterPlan, waitMs: number): string[] {
 
 async function inputsOf(plan: NewClusterPlan, mark: RestoreMark): Promise<RestoreInputs> {
   const { savedAt, revisionFloor, machine } = plan;
-  const graceMs = restorePeriodMs(
-    machine,
-    mark.estimateMs,
-    (plan.placement ?? machine.shards).self,
-  );
+  const graceMs = restorePeriodMs(machine, mark.estimateMs, plan.placement);
   const secondsNow = (): number => Math.floor(Date.now() / MS_PER_S);
   // demandClockPast would refuse a correct clock in the second in which the state was saved.
   if (secondsNow() === savedAt) await delay(MS_PER_S);

@@ -7,9 +7,7 @@
  */
 import { US_PER_MS } from '../../collections/units.js';
 import { isReplacedBy, restoreOf } from '../../core/locks/access/restore-mark.js';
-import { HOLD_MS_MAX } from '../../core/locks/grace-length.js';
 import type { LockMachine } from '../../core/locks/lock-machine.js';
-import { FEATURE_LEVEL_RESTART_GRACE } from '../../core/locks/restart-grace.js';
 import { OLD_NODE_SILENT_MS, OLD_SHARD_SILENT_MS } from '../../limits.js';
 import { Caller } from '../../views/restore-status.js';
 import { PeerVerdict } from '../../wire/peer/messages.js';
@@ -56,10 +54,6 @@ export class Predecessor {
 
   private get nowMs(): number {
     return this.clock.nowUs() / US_PER_MS;
-  }
-
-  private get logsCalls(): boolean {
-    return this.machine().featureLevel >= FEATURE_LEVEL_RESTART_GRACE;
   }
 
   /** The cluster ids of the shards that call, and that the layout does not have. */
@@ -118,8 +112,7 @@ export class Predecessor {
     // A member that is still replaying does not know yet that the cluster has granted.
     const { hasGrantedSinceRestore } = this.machine();
     if (!isShard && hasGrantedSinceRestore) return;
-    // A shard's call may be from before the rejoin. If it counts, it is reported as unlogged.
-    if (!isShard || !(hasGrantedSinceRestore || this.logsCalls)) this.noteOldLeases();
+    if (!hasGrantedSinceRestore) this.noteOldLeases();
     this.hasCalled = true;
     this.reports.set(nodeId, { caller: isShard ? Caller.Shard : Caller.Node, atMs: this.nowMs });
   }
@@ -151,10 +144,7 @@ export class Predecessor {
   private noteOldLeases(calledMs = this.nowMs): void {
     this.isCovered &&= calledMs <= this.oldCallMs;
     this.oldCallMs = Math.max(this.oldCallMs, calledMs);
-    const { fullGraceMs, shards } = this.machine();
-    // A rejoin's period may exceed the restore's, and is recorded only if calls are logged.
-    const periodMs = Math.max(fullGraceMs, shards.isSharded && !this.logsCalls ? HOLD_MS_MAX : 0);
-    this.oldLeasesEndMs = Math.max(this.oldLeasesEndMs, calledMs + periodMs);
+    this.oldLeasesEndMs = Math.max(this.oldLeasesEndMs, calledMs + this.machine().fullGraceMs);
   }
 
   /**

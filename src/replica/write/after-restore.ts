@@ -12,7 +12,7 @@
  *   have had an election, and so a jump, after this cluster's own.
  */
 import { restoreOf } from '../../core/locks/access/restore-mark.js';
-import { FEATURE_LEVEL_RESTART_GRACE } from '../../core/locks/restart-grace.js';
+import { FEATURE_LEVEL_RESTART_GRACE } from '../../core/locks/grace-length.js';
 import { Role } from '../../core/raft/effects.js';
 import { CommandKind } from '../../schema/commands.js';
 import { ErrorCode } from '../../schema/errors.js';

@@ -6,6 +6,7 @@ import { Message, MessageKind } from '../../../../src/core/raft/message.js';
 import { movePrefix } from '../../../../src/ops/shards/move.js';
 import { rejoinShards } from '../../../../src/ops/shards/rejoin.js';
 import { withShards } from '../../../../src/ops/shards/shard-set.js';
+import { Condition } from '../../../../src/replica/base/conditions.js';
 import { Predecessor } from '../../../../src/replica/members/predecessor.js';
 import { Commands } from '../../../../src/schema/commands.js';
 import { outcomeOf } from '../../replica/access/lone-leader.js';
@@ -26,10 +27,10 @@ const acquire = ({ node }: LoneShard, fields = {}) =>
 function restore({ network }: World, old: LoneShard, idByte: number, from = old, leastMs = 0) {
   const machine = machineOf(from);
   const estimateMs = Math.max(leastMs, machine.greatestTtlMs);
-  const graceMs = restorePeriodMs(machine, estimateMs, old.number);
   const mark = { replaces: [old.clusterId], savedAt: 1, estimateMs, tokenHash: '00' };
   const { shards, tables } = machine.shards;
   const placement = { shards, tables, self: old.number };
+  const graceMs = restorePeriodMs(machine, estimateMs, placement);
   const inputs = { unixSeconds: 2, ageSeconds: 1, revisionFloor: 0, graceMs, mark, placement };
   const fresh = new LoneShard(network, old.name, old.number, idByte, machine.featureLevel);
   const id = new Uint32Array(new Uint8Array(16).fill(idByte).buffer);
@@ -93,7 +94,7 @@ t.test('an idle shard that waits no more does not lengthen the rejoin of another
 /** Restores every shard, after which main owns every name. Resolves with the new main. */
 async function restoreAll(world: World): Promise<LoneShard> {
   const [main] = world.all.map((shard, at) => restore(world, shard, 5 + at));
-  await rejoin(world, false);
+  await rejoin(world, true);
   return main!;
 }
 
@@ -150,15 +151,18 @@ for (const level of [12, 13]) {
   });
 }
 
-t.test('a call that a follower heard before a trusted rejoin only pauses main', async (t) => {
-  const world = loneShards();
-  world.join();
-  const [main] = world.all.map((shard, at) => restore(world, shard, 5 + at));
-  followerOf(world, main!).onShardCall(world.main.clusterId, world.a.clusterId);
-  await world.clock.advance(5_000);
-  await rejoin(world, true);
-  await world.clock.advance(70_000);
-  t.equal(acquire(main!), 'OK');
+t.test('main waits again for a call to a follower that has not applied the rejoin', async (t) => {
+  const world = withLongLease();
+  const main = await restoreAll(world);
+  await world.clock.advance(50_000);
+  main.node.replica.predecessor.onReport(2, Condition.OldShardCalls);
+  await world.clock.advance(55_000);
+  t.not(acquire(main), 'OK');
+});
+
+t.test('a rejoin at level 12 leaves a period that also holds after the level rises', async (t) => {
+  const main = await restoreAll(withLongLease(12));
+  t.equal(machineOf(main).fullGraceMs, 2 * DAY_MS);
 });
 
 t.test('a known shard that still uses the old id does not begin the wait again', async (t) => {

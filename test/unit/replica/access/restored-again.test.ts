@@ -21,7 +21,7 @@ const acquire = (node: LoneLeader) => node.root.call(node.acquire('a'));
 function restore(old: LoneLeader, leastMs = 0, placement?: RestoredLayout): LoneLeader {
   const machine = machineOf(old);
   const estimateMs = Math.max(machine.greatestTtlMs, leastMs);
-  const graceMs = restorePeriodMs(machine, estimateMs, machine.shards.self);
+  const graceMs = restorePeriodMs(machine, estimateMs, placement);
   const mark = { replaces: [OLD_ID], savedAt: 1, estimateMs, tokenHash: '' };
   const inputs = { unixSeconds: 2, ageSeconds: 1, revisionFloor: 0, graceMs, mark, placement };
   const node = new LoneLeader();
