@@ -51,6 +51,8 @@ export function onTick(state: ReplicaState, nowUs: number): void {
   keepWaits(state, nowUs);
   onAccessTick(state, nowUs);
   raiseWhenAnnounced(state);
+  const ageMs = state.freshness.ageMs(state.appliedIndex, state.options.clock.nowUs());
+  state.predecessor.reviewDetachedCalls(isServing(state) ? 0 : ageMs);
   followRestore(state);
   reportEncryption(state);
   if (state.isShuttingDown) transferLeadership(state);

@@ -8,7 +8,7 @@
 import { US_PER_MS } from '../../collections/units.js';
 import { isReplacedBy, restoreOf } from '../../core/locks/access/restore-mark.js';
 import type { LockMachine } from '../../core/locks/lock-machine.js';
-import { OLD_NODE_SILENT_MS, OLD_SHARD_SILENT_MS } from '../../limits.js';
+import { AGE_MS_UNKNOWN, OLD_NODE_SILENT_MS, OLD_SHARD_SILENT_MS } from '../../limits.js';
 import { Caller } from '../../views/restore-status.js';
 import { PeerVerdict } from '../../wire/peer/messages.js';
 import { Condition } from '../base/conditions.js';
@@ -42,6 +42,8 @@ export class Predecessor {
   private isCovered = false;
   /** The time of each old shard's last call, by its cluster id. */
   private readonly shardCalledMs = new Map<string, number>();
+  /** Those calls that came while this node was detached, and so perhaps behind the rejoin. */
+  private readonly detachedCalledMs = new Map<string, number>();
   /** The members whose last report named a caller from the old cluster, by node id. */
   private readonly reports = new Map<number, { caller: Caller; atMs: number }>();
 
@@ -132,11 +134,33 @@ export class Predecessor {
   /** The cluster `from` has asked for the shard whose id is `to`. */
   onShardCall(to: string, from: string): void {
     if (from === to || !isReplacedBy(to, this.machine())) return;
-    if (this.shardCalledMs.size >= SHARDS_MAX) this.shardCalledMs.clear();
-    this.hasCalled = true;
-    this.shardCalledMs.set(from, this.nowMs);
-    // This shard may now own the caller's names, as main does after a restore of every shard.
+    this.noteShard(from);
+  }
+
+  /**
+   * Forgets the calls that came before the rejoin, which its period covers. The others count as new
+   * once this node has applied the rejoin. Its state may be `ageMs` old. Call it on each tick.
+   */
+  reviewDetachedCalls(ageMs: number): void {
+    if (this.detachedCalledMs.size === 0) return;
     const { shards, hasGrantedSinceRestore } = this.machine();
+    for (const [from, atMs] of this.detachedCalledMs) {
+      const isBefore = ageMs < AGE_MS_UNKNOWN && atMs < this.nowMs - ageMs;
+      if (shards.isAttached || isBefore) this.detachedCalledMs.delete(from);
+      if (shards.isAttached && !hasGrantedSinceRestore) this.noteShard(from);
+    }
+  }
+
+  private noteShard(from: string): void {
+    const { shards, hasGrantedSinceRestore } = this.machine();
+    if (this.shardCalledMs.size >= SHARDS_MAX) {
+      this.shardCalledMs.clear();
+      this.detachedCalledMs.clear();
+    }
+    this.shardCalledMs.set(from, this.nowMs);
+    if (!shards.isAttached) this.detachedCalledMs.set(from, this.nowMs);
+    this.hasCalled = true;
+    // This shard may now own the caller's names, as main does after a restore of every shard.
     const isOld = shards.isAttached && this.unknownShards.includes(from);
     if (isOld && !hasGrantedSinceRestore) this.noteOldLeases();
   }

@@ -9,6 +9,7 @@ import { withShards } from '../../../../src/ops/shards/shard-set.js';
 import { Condition } from '../../../../src/replica/base/conditions.js';
 import { Predecessor } from '../../../../src/replica/members/predecessor.js';
 import { Commands } from '../../../../src/schema/commands.js';
+import { Caller } from '../../../../src/views/restore-status.js';
 import { outcomeOf } from '../../replica/access/lone-leader.js';
 import { LoneShard, loneShards, WHO } from './lone-shards.js';
 
@@ -158,6 +159,38 @@ t.test('main waits again for a call to a follower that has not applied the rejoi
   main.node.replica.predecessor.onReport(2, Condition.OldShardCalls);
   await world.clock.advance(55_000);
   t.not(acquire(main), 'OK');
+});
+
+for (const [when, ageMs, caller] of [
+  ['after the rejoin, while it is cut off', 70_000, Caller.Shard],
+  ['before the rejoin, while it is current', 100, Caller.None],
+] as const) {
+  t.test(`a detached follower hears an old shard ${when}`, async (t) => {
+    const world = withLongLease();
+    let machine = machineOf(restore(world, world.main, 9));
+    const main = await restoreAll(world);
+    const follower = new Predecessor(() => machine, { nowUs: () => main.node.nowUs } as never);
+    follower.onShardCall(world.main.clusterId, world.a.clusterId);
+    await world.clock.advance(20_000);
+    follower.reviewDetachedCalls(ageMs);
+    machine = machineOf(main);
+    follower.reviewDetachedCalls(0);
+    t.equal(follower.caller, caller);
+    await world.clock.advance(20_000);
+    follower.reviewDetachedCalls(0);
+    t.equal(follower.caller, Caller.None, 'it is reported once');
+  });
+}
+
+t.test('a call before the rejoin does not lengthen a trusted estimate', async (t) => {
+  const world = loneShards();
+  world.join();
+  const [main] = world.all.map((shard, at) => restore(world, shard, 5 + at));
+  main!.node.replica.predecessor.onShardCall(world.main.clusterId, world.a.clusterId);
+  await world.clock.advance(20_000);
+  await rejoin(world, true);
+  await world.clock.advance(35_000);
+  t.equal(acquire(main!), 'OK');
 });
 
 t.test('a rejoin at level 12 leaves a period that also holds after the level rises', async (t) => {
