@@ -52,7 +52,7 @@ export function onTick(state: ReplicaState, nowUs: number): void {
   onAccessTick(state, nowUs);
   raiseWhenAnnounced(state);
   const ageMs = state.freshness.ageMs(state.appliedIndex, state.options.clock.nowUs());
-  state.predecessor.reviewDetachedCalls(isServing(state) ? 0 : ageMs);
+  state.predecessor.reviewDetachedCalls(ageMs);
   followRestore(state);
   reportEncryption(state);
   if (state.isShuttingDown) transferLeadership(state);

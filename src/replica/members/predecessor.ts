@@ -18,6 +18,8 @@ import type { ClockPort } from '../ports.js';
 const SHARDS_MAX = 256;
 /** Members' reports of the same call may differ in time by up to this much. */
 const AGE_JITTER_MS = 1_000;
+/** A node whose state is at most this old has caught up with its leader. */
+const CURRENT_AGE_MS_MAX = 1_000;
 
 export class Predecessor {
   /** True from when grants are held back until the revision counter has jumped again. */
@@ -139,11 +141,13 @@ export class Predecessor {
 
   /**
    * Forgets the calls that came before the rejoin, which its period covers. The others count as new
-   * once this node has applied the rejoin. Its state may be `ageMs` old. Call it on each tick.
+   * once this node has caught up with the rejoin. Its state may be `ageMs` old. Call it each tick.
    */
   reviewDetachedCalls(ageMs: number): void {
     if (this.detachedCalledMs.size === 0) return;
     const { shards, hasGrantedSinceRestore } = this.machine();
+    // While it catches up, a node does not know whether the shard has granted.
+    if (shards.isAttached && ageMs > CURRENT_AGE_MS_MAX) return;
     for (const [from, atMs] of this.detachedCalledMs) {
       const isBefore = ageMs < AGE_MS_UNKNOWN && atMs < this.nowMs - ageMs;
       if (shards.isAttached || isBefore) this.detachedCalledMs.delete(from);

@@ -174,6 +174,8 @@ for (const [when, ageMs, caller] of [
     await world.clock.advance(20_000);
     follower.reviewDetachedCalls(ageMs);
     machine = machineOf(main);
+    follower.reviewDetachedCalls(70_000);
+    t.equal(follower.caller, Caller.None, 'the rest of the log may show a grant');
     follower.reviewDetachedCalls(0);
     t.equal(follower.caller, caller);
     await world.clock.advance(20_000);
