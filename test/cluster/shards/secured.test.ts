@@ -100,7 +100,7 @@ t.test('the wait after a rejoin outlasts a policy that came after the backup', a
   await shards.json('shard', 'sync');
   // Until its first grant, s1 would pass on the wait of its last restore.
   await shards.json('shard', 'move', 'own/', '--to', 's1');
-  await client.withLock('own/1', LONG, () => {});
+  await client.withLock('own/1', LONG, ({ token }) => token);
   const backup = await shards.backUp('s1');
   await client.policies.set('long/', { ttlMsMax: 7_200_000 }, WHY);
   const { endpointList } = await shards.restore('s1', backup);
