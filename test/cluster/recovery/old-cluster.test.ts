@@ -2,6 +2,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import t from 'tap';
+import { Caller } from '../../../src/views/restore-status.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 import { runInProcess } from '../harness/cli-in-process.js';
 import { CLUSTER_START_MS_MAX, Cluster } from '../harness/cluster.js';
@@ -44,7 +45,7 @@ t.test('old nodes stop when they meet it, unless it is a rehearsal beside them',
   t.ok((await grants(2)) && (await grants(3)));
   await cluster.restart(1);
   const callerAt1 = async () => (await cluster.status(1)).counters['restore_caller'];
-  await waitFor('the calls of production', callerAt1);
+  await waitFor('the calls of production', async () => (await callerAt1()) === Caller.Node);
   const STILL = { status: 1, err: /nodes of the old cluster still run/ };
   matchExactly(t, await run('admin', 'open', '--trust-estimate'), STILL);
   matchExactly(t, await run('admin', 'shorten-grace', '0', '--reason', 'a test'), STILL);
@@ -80,8 +81,8 @@ t.test('a backup of main from before a shard that still runs is not opened', asy
   await restoreAt(shards.main, 1, 'b');
   await shards.main.restart(1);
   await shards.main.leader(CLUSTER_START_MS_MAX);
-  const isCalled = async () => (await shards.main.status(1)).counters['restore_caller'];
-  await waitFor('the call of s1', isCalled);
+  const caller = async () => (await shards.main.status(1)).counters['restore_caller'];
+  await waitFor('the call of s1', async () => (await caller()) === Caller.Shard);
   for (const words of [
     ['open', '--trust-estimate'],
     ['shorten-grace', '0'],
