@@ -4,11 +4,10 @@ import t from 'tap';
 
 /** True inside the namespaces. Outside, it runs the file `url` there as a subtest. */
 export function isIsolated(url: string): boolean {
-  t.setTimeout(600_000);
   if (process.argv[2] === 'isolated') return true;
   const script = 'PATH=$PATH:/usr/sbin ip link set lo up && exec "$@"';
   const program = [process.execPath, fileURLToPath(url), 'isolated'];
   const words = ['--net', '--mount', 'sh', '-c', script, 'sh', ...program];
-  void t.spawn('unshare', words, { timeout: 600_000 }, 'in its own namespaces');
+  void t.spawn('unshare', words, 'in its own namespaces');
   return false;
 }

@@ -78,7 +78,7 @@ const PLANTS: readonly Plant[] = [
 const SEED = 1;
 
 for (const { name, patches, finding } of PLANTS) {
-  t.test(name, { timeout: 900_000 }, async (t) => {
+  t.test(name, async (t) => {
     const nodeProgram = buildNodeImage(t, 'linearizability', patches);
     const say = (line: string): void => t.comment(line);
     const problems = await runLinearizability({ minutes: 0.4, seed: SEED, say, nodeProgram });

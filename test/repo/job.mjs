@@ -10,8 +10,8 @@ import { programFor } from './shared-process.mjs';
 import { withStartupSnapshot } from './startup-snapshot.mjs';
 
 /** For the full size, for slow rows, and for tests that work at the speed of a registry. */
-const LONG_FILE_MS_MAX = 1_800_000;
-/** A row of this many seconds could reach the ordinary time limit on a slower machine. */
+const LONG_GAP_MS_MAX = 1_800_000;
+/** A row of this many seconds may have one step, such as a build, that takes most of them. */
 const SLOW_ROW_SECONDS = 150;
 const OUTPUT_LINES_MAX = 300;
 
@@ -47,7 +47,7 @@ async function runFiles(job, isShown) {
     isShown,
     env,
     node: job.options.includes('node20') ? path.join(node20Directory(), 'node') : undefined,
-    timeMsMax: isLong ? LONG_FILE_MS_MAX : undefined,
+    gapMsMax: isLong ? LONG_GAP_MS_MAX : undefined,
   });
   const isQuiet = isShown || result.failed === 0;
   // The failed assertions come last, because a CI service may show only the end of the output.

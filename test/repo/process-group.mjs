@@ -33,8 +33,9 @@ function keepEnd(text) {
 /**
  * Runs a command in the project's root. Resolves with how it ended, its time, and its standard
  * output and error as `text` and `noise`. With `isShown`, both are also printed as they come.
+ * With `progress`, the command is ended once its output has not matched `pattern` for `gapMsMax`.
  */
-export function runProgram([program, ...words], { env, timeMsMax, isShown, onText } = {}) {
+export function runProgram([program, ...words], { env, progress, isShown, onText } = {}) {
   return new Promise((resolve) => {
     const started = performance.now();
     const stdio = ['ignore', 'pipe', 'pipe'];
@@ -45,8 +46,12 @@ export function runProgram([program, ...words], { env, timeMsMax, isShown, onTex
       end.timedOut = true;
       killGroup(child);
     };
-    const timer = timeMsMax === undefined ? undefined : setTimeout(onTimeout, timeMsMax);
+    let timer = progress && setTimeout(onTimeout, progress.gapMsMax);
     child.stdout.setEncoding('utf8').on('data', (chunk) => {
+      if (progress?.pattern.test(chunk)) {
+        clearTimeout(timer);
+        timer = setTimeout(onTimeout, progress.gapMsMax);
+      }
       onText?.(chunk);
       end.text = keepEnd(end.text + chunk);
       if (isShown) process.stdout.write(chunk);

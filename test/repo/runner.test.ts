@@ -1,9 +1,11 @@
 /** The test runner counts everything that did not pass as failed. */
 
 import { readFileSync } from 'node:fs';
+import net from 'node:net';
 import path from 'node:path';
+import { mock } from 'node:test';
 import { pathToFileURL } from 'node:url';
-import t from 'tap';
+import t, { type Test } from 'tap';
 import { matchExactly } from './match-exactly.js';
 import { projectFile, projectRoot } from './paths.js';
 
@@ -71,7 +73,51 @@ t.test('a process that a file leaves running ends with it', async (t) => {
   while (isRunning(pid)) await new Promise(setImmediate);
 });
 
-t.test('a file past its time has failed, whatever it printed', async (t) => {
+/** Runs a file that prints these lines. Four minutes of the runner's time pass after each. */
+async function runSlowly(t: Test, lines: string[]): Promise<Result> {
+  const clock = net.createServer((socket) => {
+    mock.timers.tick(240_000);
+    socket.destroy();
+  });
+  await new Promise<void>((resolve) => clock.listen(0, '127.0.0.1', resolve));
+  // The comment is longer than a pipe holds, so the runner has read the line before time passes.
+  const code = `
+    import net from 'node:net';
+    for (const line of ${JSON.stringify(lines)}) {
+      const text = line + '\\n' + '#'.repeat(1_000_000) + '\\n';
+      await new Promise((resolve) => process.stdout.write(text, resolve));
+      const socket = net.connect(${(clock.address() as net.AddressInfo).port}, '127.0.0.1');
+      await new Promise((resolve) => socket.resume().on('close', resolve));
+    }
+  `;
+  const file = path.relative(projectRoot, path.join(t.testdir({ 'a.mjs': code }), 'a.mjs'));
+  mock.timers.enable({ apis: ['setTimeout'] });
+  try {
+    return { ...(await runner.runFile(file)), text: '' };
+  } finally {
+    mock.timers.reset();
+    clock.close();
+  }
+}
+
+t.test('a slow file passes while its assertions keep coming, also in a subtest', async (t) => {
+  const inner = ['# Subtest: a', '    ok 1', '    ok 2', '    ok 3', '    1..3'];
+  const result = await runSlowly(t, [...inner, 'ok 1 - a', 'ok 2', 'ok 3', '1..3']);
+  matchExactly(t, result, { passed: 5, failed: 0 });
+});
+
+t.test('a file that prints but no longer asserts is ended', async (t) => {
+  const result = await runSlowly(t, ['ok 1', '# a log', '# a log', 'ok 2', '1..2']);
+  matchExactly(t, result, { passed: 1, failed: 1, reason: 'no assertion for 600 s' });
+});
+
+t.test('tap sets no limit of its own on the time of a file', async (t) => {
+  const code = "import t from 'tap'; t.equal(t.options.timeout, undefined);";
+  const file = path.relative(projectRoot, path.join(t.testdir({ 'a.mjs': code }), 'a.mjs'));
+  matchExactly(t, await runner.runFile(file), { passed: 1, failed: 0 });
+});
+
+t.test('a file that hung has failed, whatever it printed', async (t) => {
   const counts = { passed: 1, failed: 0, skips: [], isValid: true };
   matchExactly(t, runner.judge({ counts, status: 0, signal: null, timedOut: true }), { failed: 1 });
 });

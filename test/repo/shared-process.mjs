@@ -10,7 +10,7 @@ import path from 'node:path';
 import { root } from '../../src/tools/project.mjs';
 
 const SHARING_SUITES = /^test\/(unit|paper|model|sim)\//;
-/** At full size, the files of `model` or `sim` together could reach a process's time limit. */
+/** At full size, the files of `model` and `sim` take so long that sharing saves nothing. */
 const SHARING_SUITES_FULL = /^test\/(unit|paper)\//;
 const USES_PROCESS = /\bprocess\.|globalThis|prototype|syncBuiltin|opentelemetry|node:(v8|insp)/;
 const USES_ROOT_TEST = /^t\.(?!test\(|setTimeout\(0\))|^(const|let|await) .*[( ]t[.,) ]/m;

@@ -3,7 +3,7 @@
  *
  * A test file prints TAP when node runs it; starting it under tap's own runner costs a second a
  * file, so this only uses its parser. A file that breaks its plan, runs no assertion, exits
- * non-zero, or outlives its time counts as failed.
+ * non-zero, or hangs counts as failed.
  */
 
 import path from 'node:path';
@@ -11,8 +11,9 @@ import { Parser } from 'tap-parser';
 import { root } from '../../src/tools/project.mjs';
 import { runProgram } from './process-group.mjs';
 
-/** Only a file that hangs comes near it. */
-const fileTimeMsMax = 600_000;
+/** A file hangs if it asserts nothing for this long. Its whole time depends on the machine. */
+const GAP_MS_MAX = 600_000;
+const ASSERTION = /^ *(not )?ok\b/m;
 
 /** Counts the assertions of the TAP that is written to `parser`. A TODO counts as a skip. */
 function countingParser() {
@@ -47,11 +48,11 @@ export function excerptOf(text) {
 }
 
 /** Judges one file's run. Returns what to add to the sums, and why it failed if it did. */
-export function judge({ counts, status, signal, timedOut, timeMsMax = fileTimeMsMax }) {
+export function judge({ counts, status, signal, timedOut, gapMsMax = GAP_MS_MAX }) {
   const { passed, skips, isValid } = counts;
   let { failed } = counts;
   let reason = failed > 0 ? `${failed} failed` : '';
-  if (timedOut) reason = `still running after ${timeMsMax / 1_000} s`;
+  if (timedOut) reason = `no assertion for ${gapMsMax / 1_000} s`;
   else if (signal !== null) reason = `ended by ${signal}`;
   else if (status !== 0 && failed === 0) reason = `ended with status ${status}`;
   else if (passed + failed + skips.length === 0) reason = 'ran no assertion';
@@ -62,12 +63,12 @@ export function judge({ counts, status, signal, timedOut, timeMsMax = fileTimeMs
 
 /** Runs one compiled file, given relative to the root. With `isShown`, its output is printed. */
 export async function runFile(file, options = {}) {
-  const { isShown = false, timeMsMax = fileTimeMsMax } = options;
+  const { isShown = false, gapMsMax = GAP_MS_MAX } = options;
   const { node = process.execPath, env = process.env } = options;
   const { parser, counts } = countingParser();
   const end = await runProgram([node, '--enable-source-maps', path.join(root, file)], {
-    env: { ...env, TAP_TIMEOUT: String(timeMsMax / 1_000) },
-    timeMsMax,
+    env: { ...env, TAP_TIMEOUT: '0' },
+    progress: { pattern: ASSERTION, gapMsMax },
     isShown,
     onText: (chunk) => parser.write(chunk),
   });
@@ -76,5 +77,5 @@ export async function runFile(file, options = {}) {
   // tap reports a test without assertions as one that has passed.
   counts.passed -= text.match(/^ +1\.\.0\n *ok /gm)?.length ?? 0;
   const { skips, failures } = counts;
-  return { file, ...judge({ ...end, counts, timeMsMax }), skips, failures, text, noise, ms };
+  return { file, ...judge({ ...end, counts, gapMsMax }), skips, failures, text, noise, ms };
 }

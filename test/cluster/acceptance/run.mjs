@@ -18,7 +18,7 @@ import { installMissing, listFiles, root } from '../../../src/tools/project.mjs'
 const directory = 'test/cluster/acceptance';
 /** Those that need root or a C compiler. */
 const integrationDirectory = 'test/integration/cluster/acceptance';
-const fileTimeMsMax = 900_000;
+const gapMsMax = 900_000;
 
 function git(...words) {
   const result = spawnSync('git', words, { cwd: root, encoding: 'utf8' });
@@ -84,7 +84,7 @@ async function main() {
   for (const file of files.filter((name) => /\.(test|accept)\.ts$/.test(name))) {
     if (names.length > 0 && !names.some((name) => path.basename(file).includes(name))) continue;
     console.error(`running ${file}`);
-    results.push(await runFile(outputOf(file), { timeMsMax: fileTimeMsMax }));
+    results.push(await runFile(outputOf(file), { gapMsMax }));
   }
   console.log('\nHoldfast acceptance');
   printMachine(size, before);

@@ -21,8 +21,6 @@ const NAME = 'jobs/nightly';
 const TTL_MS = 3_600_000;
 const PATIENCE_MS = 60_000;
 
-t.setTimeout(600_000);
-
 const directory = fs.mkdtempSync(path.join(tmpdir(), 'holdfast-runbooks-'));
 t.teardown(() => fs.rmSync(directory, { recursive: true, force: true }));
 const port = await reserveBasePort();

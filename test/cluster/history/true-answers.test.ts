@@ -221,7 +221,7 @@ class Play {
 }
 
 for (let seed = 1; seed <= sized(1, 5); seed += 1) {
-  t.test(`seed ${seed}`, { timeout: 600_000 }, async (t) => {
+  t.test(`seed ${seed}`, async (t) => {
     const shards = await Sharded.start({ test: t, nodes: 3, nodeArguments: () => NO_LOG_TAIL }, 1);
     await shards.add('s1', { nodes: 1 });
     const { main } = shards;

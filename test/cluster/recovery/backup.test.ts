@@ -35,8 +35,6 @@ import { waitFor } from '../harness/wait-for.js';
 const NODES = sized(3, 5);
 const LATER_GRANTS = sized(500, 5_000);
 
-t.setTimeout(300_000);
-
 t.test(`a backup under load, ${LATER_GRANTS} grants later, restored twice`, async (t) => {
   const directory = scratch(t);
   const place = (...names: string[]) => path.join(directory, ...names);

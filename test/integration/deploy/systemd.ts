@@ -91,7 +91,7 @@ export async function deploy(site: Site): Promise<void> {
   await untilReady(site);
 }
 
-/** Takes a lock for ten minutes, the longest that a test may run. Resolves with its token. */
+/** Takes a lock for ten minutes. Resolves with its token. */
 export async function holdLock(site: Site, name: string): Promise<number> {
   const curl =
     'curl -sS --fail-with-body --cacert certs/ca.crt --oauth2-bearer "$(cat root.token)"';

@@ -60,7 +60,7 @@ t.test('handshakes wait while connections keep arriving, but only for a while', 
   t.equal(port.starts, 3);
 });
 
-t.test('a caller that has hung up costs no handshake', { timeout: 60_000 }, async (t) => {
+t.test('a caller that has hung up costs no handshake', async (t) => {
   const port = await openPort(t);
   const { caller, socket } = await port.arrive();
   caller.end('the second segment');
