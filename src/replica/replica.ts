@@ -240,7 +240,7 @@ export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
       state.freeSpace.onReport(message.from, message.freeMiB);
       state.conditions.onReport(message.from, message.hintTerm, message.term);
       state.predecessor.onReport(message.from, message.hintTerm);
-      if (message.index > 0) state.predecessor.onUnloggedCall(message.index);
+      if (message.index > 0) state.predecessor.onUnloggedCall(message.index, message.commit);
       state.throttle.onReport(message.from, message.hintIndex, state.options.clock.nowUs());
     }
     if (carriesClock(message)) {

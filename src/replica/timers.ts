@@ -51,8 +51,6 @@ export function onTick(state: ReplicaState, nowUs: number): void {
   keepWaits(state, nowUs);
   onAccessTick(state, nowUs);
   raiseWhenAnnounced(state);
-  const ageMs = state.freshness.ageMs(state.appliedIndex, state.options.clock.nowUs());
-  state.predecessor.reviewDetachedCalls(ageMs);
   followRestore(state);
   reportEncryption(state);
   if (state.isShuttingDown) transferLeadership(state);

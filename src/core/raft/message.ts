@@ -64,7 +64,10 @@ export class Message {
    * sender's wall clock in ms, 0 if unknown, which Raft only carries.
    */
   logTerm = 0;
-  /** Leader's commit index, as far as this follower may know it. */
+  /**
+   * Leader's commit index, as far as this follower may know it. HeartbeatReply: the tag of the
+   * shard that made the call, or 0 if the caller is known to be old. Raft only carries it.
+   */
   commit = 0;
   reject = false;
   /**

@@ -8,18 +8,19 @@
 import { US_PER_MS } from '../../collections/units.js';
 import { isReplacedBy, restoreOf } from '../../core/locks/access/restore-mark.js';
 import type { LockMachine } from '../../core/locks/lock-machine.js';
-import { AGE_MS_UNKNOWN, OLD_NODE_SILENT_MS, OLD_SHARD_SILENT_MS } from '../../limits.js';
+import type { Message } from '../../core/raft/message.js';
+import { OLD_NODE_SILENT_MS, OLD_SHARD_SILENT_MS } from '../../limits.js';
 import { Caller } from '../../views/restore-status.js';
 import { PeerVerdict } from '../../wire/peer/messages.js';
 import { Condition } from '../base/conditions.js';
 import type { ClockPort } from '../ports.js';
+import { DetachedCalls, tagOf } from './detached-calls.js';
 
 /** Old shards that are remembered. One is enough to block grants, so the rest may be forgotten. */
 const SHARDS_MAX = 256;
 /** Members' reports of the same call may differ in time by up to this much. */
 const AGE_JITTER_MS = 1_000;
-/** A node whose state is at most this old has caught up with its leader. */
-const CURRENT_AGE_MS_MAX = 1_000;
+const NO_REJOIN = { term: 0, atMs: Number.NEGATIVE_INFINITY };
 
 export class Predecessor {
   /** True from when grants are held back until the revision counter has jumped again. */
@@ -44,8 +45,9 @@ export class Predecessor {
   private isCovered = false;
   /** The time of each old shard's last call, by its cluster id. */
   private readonly shardCalledMs = new Map<string, number>();
-  /** Those calls that came while this node was detached, and so perhaps behind the rejoin. */
-  private readonly detachedCalledMs = new Map<string, number>();
+  private readonly detachedCalls = new DetachedCalls();
+  /** A rejoin that the leader of `term` admits is later than `atMs`, and covers earlier calls. */
+  private beforeRejoin = NO_REJOIN;
   /** The members whose last report named a caller from the old cluster, by node id. */
   private readonly reports = new Map<number, { caller: Caller; atMs: number }>();
 
@@ -95,16 +97,26 @@ export class Predecessor {
     return ownCaller === Caller.Shard ? Condition.OldShardCalls : Condition.OldNodeCalls;
   }
 
-  /** The age of an old node's last call, if that may be missing from the log; otherwise 0. */
-  get unloggedAgeMs(): number {
-    return this.isCallUnlogged ? Math.max(1, Math.floor(this.nowMs - this.oldCallMs)) : 0;
+  /** Puts one call that may be missing from the log into a heartbeat reply: its age and its tag. */
+  reportCall(reply: Message): void {
+    const call = this.detachedCalls.next();
+    if (call === undefined && this.ownMsLeft === 0) return;
+    const [tag, atMs] = call ?? [0, this.oldCallMs];
+    reply.index = Math.max(1, Math.floor(this.nowMs - atMs));
+    reply.commit = tag;
   }
 
-  /** Notes a member's report of a call. Reports go on after the call is logged or settled. */
-  onUnloggedCall(ageMs: number): void {
+  /**
+   * Notes a member's report of a call. Reports go on after the call is logged or settled. With a
+   * tag, the caller is a shard, which is old only if the layout after the rejoin lacks it.
+   */
+  onUnloggedCall(ageMs: number, tag = 0): void {
+    const { shards, hasGrantedSinceRestore } = this.machine();
+    if (tag !== 0 && !shards.isAttached) return;
+    if (tag !== 0 && shards.shards.some(({ cluster_id }) => tagOf(cluster_id) === tag)) return;
     const calledMs = this.nowMs - ageMs;
-    const isSettled = calledMs < this.settledMs || this.machine().hasGrantedSinceRestore;
-    if (!isSettled) this.noteOldLeases(calledMs);
+    const isSettled = calledMs < Math.max(this.settledMs, this.beforeRejoin.atMs);
+    if (!isSettled && !hasGrantedSinceRestore) this.noteOldLeases(calledMs);
   }
 
   onReport(nodeId: number, condition: number): void {
@@ -136,37 +148,33 @@ export class Predecessor {
   /** The cluster `from` has asked for the shard whose id is `to`. */
   onShardCall(to: string, from: string): void {
     if (from === to || !isReplacedBy(to, this.machine())) return;
-    this.noteShard(from);
-  }
-
-  /**
-   * Forgets the calls that came before the rejoin, which its period covers. The others count as new
-   * once this node has caught up with the rejoin. Its state may be `ageMs` old. Call it each tick.
-   */
-  reviewDetachedCalls(ageMs: number): void {
-    if (this.detachedCalledMs.size === 0) return;
-    const { shards, hasGrantedSinceRestore } = this.machine();
-    // While it catches up, a node does not know whether the shard has granted.
-    if (shards.isAttached && ageMs > CURRENT_AGE_MS_MAX) return;
-    for (const [from, atMs] of this.detachedCalledMs) {
-      const isBefore = ageMs < AGE_MS_UNKNOWN && atMs < this.nowMs - ageMs;
-      if (shards.isAttached || isBefore) this.detachedCalledMs.delete(from);
-      if (shards.isAttached && !hasGrantedSinceRestore) this.noteShard(from);
-    }
-  }
-
-  private noteShard(from: string): void {
     const { shards, hasGrantedSinceRestore } = this.machine();
     if (this.shardCalledMs.size >= SHARDS_MAX) {
       this.shardCalledMs.clear();
-      this.detachedCalledMs.clear();
+      this.detachedCalls.lastMs.clear();
     }
     this.shardCalledMs.set(from, this.nowMs);
-    if (!shards.isAttached) this.detachedCalledMs.set(from, this.nowMs);
+    if (!shards.isAttached) this.detachedCalls.lastMs.set(tagOf(from), this.nowMs);
     this.hasCalled = true;
     // This shard may now own the caller's names, as main does after a restore of every shard.
     const isOld = shards.isAttached && this.unknownShards.includes(from);
     if (isOld && !hasGrantedSinceRestore) this.noteOldLeases();
+  }
+
+  /**
+   * Judges the remembered calls once this node has the rejoin. Call it on each tick. `isIdleLeader`
+   * says that it serves in `term`, and has applied all that it has admitted.
+   */
+  reviewDetachedCalls(term: number, isIdleLeader: boolean): void {
+    // Another leader may have admitted the rejoin at any time.
+    if (term !== this.beforeRejoin.term) this.beforeRejoin = NO_REJOIN;
+    const { lastMs } = this.detachedCalls;
+    if (!this.machine().shards.isAttached) {
+      if (isIdleLeader) this.beforeRejoin = { term, atMs: this.nowMs };
+    } else if (lastMs.size > 0) {
+      for (const [tag, atMs] of lastMs) this.onUnloggedCall(this.nowMs - atMs, tag);
+      lastMs.clear();
+    }
   }
 
   private noteOldLeases(calledMs = this.nowMs): void {

@@ -75,7 +75,9 @@ function logOldCall(state: AdmissionContext): void {
 
 /** Pauses cluster time, logs old nodes' calls and makes the final jump. Call it on each tick. */
 export function followRestore(state: AdmissionContext): void {
-  const { machine, predecessor, clusterClock } = state;
+  const { machine, predecessor, clusterClock, raft } = state;
+  const isIdle = state.appliedIndex === raft.lastIndex && state.open.count === 0;
+  predecessor.reviewDetachedCalls(raft.term, isIdle && isServing(state));
   reviewLog(state);
   const leftMs = machine.grantsFrom - machine.now;
   const isTooShort = predecessor.caller !== Caller.None || leftMs < predecessor.waitMsLeft;
@@ -87,7 +89,7 @@ export function followRestore(state: AdmissionContext): void {
   else if (predecessor.owesJump) {
     if (isServing(state)) jump(state);
     // A follower owes no jump, because it makes one when it is elected.
-    predecessor.owesJump = !isServing(state) && state.raft.role === Role.Leader;
+    predecessor.owesJump = !isServing(state) && raft.role === Role.Leader;
   }
 }
 

@@ -28,7 +28,7 @@ export interface HeartbeatContext extends BaseContext {
 export function sendWithReports(state: HeartbeatContext, message: Message): void {
   if (message.kind === MessageKind.HeartbeatReply) {
     message.freeMiB = state.freeSpace.ownMib;
-    message.index = state.predecessor.unloggedAgeMs;
+    state.predecessor.reportCall(message);
     message.hintIndex = state.compaction.lag;
     message.hintTerm = state.conditions.own;
   } else if (carriesCommit(message)) {

@@ -2,6 +2,7 @@
 import t, { type Test } from 'tap';
 import { wordsOf } from '../../../src/collections/bytes.js';
 import type { LockMachine } from '../../../src/core/locks/lock-machine.js';
+import { MessageKind } from '../../../src/core/raft/message.js';
 import { CommandKind, Commands } from '../../../src/schema/commands.js';
 import { codeName } from '../../../src/schema/errors.js';
 import { layoutDigest } from '../../../src/schema/shards/layout.js';
@@ -12,10 +13,15 @@ import { SimCluster, type SimNode } from '../sim-cluster.js';
 import { World } from '../world.js';
 
 const GRACE_MS = 60_000;
+/** A node that is away for a few seconds then needs a snapshot. */
+const SHORT_LOG = {
+  compaction: { entries: 40, logBytes: 1 << 20, tailEntries: 1 },
+  segmentBytesMax: 700,
+};
 
-/** Three nodes from a backup of main, which does not know the shard `a`. */
-function restored(t: Test) {
-  const { main, a } = loneShards();
+/** Three nodes from a backup of main that knows no other shard. The rejoin finds only `b`. */
+function restored(t: Test, more = {}) {
+  const { main, a, b } = loneShards();
   main.learn(main);
   main.node.change(Commands.SettingsSet, {
     changes: 'leaseTtlMsGreatest=30000,sessionTtlMsGreatest=30000',
@@ -26,7 +32,8 @@ function restored(t: Test) {
   const inputs = { unixSeconds: 2, ageSeconds: 1, revisionFloor: 0, graceMs: GRACE_MS, mark };
   const origin = machine.restored(inputs, wordsOf(clusterId));
   const world = new World(1);
-  const cluster = new SimCluster(world, { nodes: 3, origin, clusterId, clockErrorsMs: [0, 0, 0] });
+  const options = { nodes: 3, origin, clusterId, clockErrorsMs: [0, 0, 0], ...more };
+  const cluster = new SimCluster(world, options);
   t.teardown(() => cluster.close());
   const pass = (seconds: number) => world.run(world.nowUs + seconds * 1e6);
   const send = (request: readonly unknown[]) => {
@@ -42,6 +49,9 @@ function restored(t: Test) {
     const shardRecord = JSON.stringify({ ...shards.shards[0], base: 1_000, base_time: 3 });
     const layout = { shardRecord, tablePrefix: 'a/', ...WHO };
     t.equal(send(operationOf(Commands.ShardLayout, layout, { request: 'layout' })), 'OK');
+    const other = { ...shards.shards[0], name: 'b', number: 2, cluster_id: b.clusterId };
+    const found = { shardRecord: JSON.stringify(other), ...WHO };
+    t.equal(send(operationOf(Commands.ShardLayout, found, { request: 'found' })), 'OK');
     const attach = { layoutDigest: layoutDigest(shards), graceMs: GRACE_MS, ...WHO };
     t.equal(send(operationOf(Commands.ShardAttach, attach, { request: 'attach' })), 'OK');
   };
@@ -51,12 +61,13 @@ function restored(t: Test) {
       cluster.network.cutLink(other.nodeId, nodeId);
     }
   };
-  const call = ({ replica }: SimNode) =>
-    replica!.predecessor.onShardCall(main.clusterId, a.clusterId);
+  const call = ({ replica }: SimNode, from = a) =>
+    replica!.predecessor.onShardCall(main.clusterId, from.clusterId);
   const acquire = () =>
     send([CommandKind.Acquire, `r${world.nowUs}`, null, null, null, 'a/x', 1_000]);
   pass(3);
-  return { cluster, pass, rejoin, isolate, call, acquire };
+  const follower = cluster.nodes.find((node) => node !== cluster.serving())!;
+  return { a, b, world, cluster, follower, pass, rejoin, isolate, call, acquire };
 }
 
 t.test('a deposed leader that still serves keeps the call until it has caught up', async (t) => {
@@ -79,4 +90,106 @@ t.test('a deposed leader that still serves keeps the call until it has caught up
   t.not(acquire(), 'OK', 'an old lease of 30 s may be 25 s old');
   pass(80);
   t.equal(acquire(), 'OK', 'the wait ends by itself');
+});
+
+t.test('so does one that is then told of acknowledgements from before', async (t) => {
+  const { world, cluster, pass, rejoin, isolate, call, acquire } = restored(t);
+  const deposed = cluster.serving()!;
+  const { raft } = deposed.parts!;
+  const client = new SimClient(cluster, 2);
+  client.versionMax = 2;
+  client.connect(deposed);
+  pass(0.1);
+  const { lastIndex } = raft;
+  const change = { changes: 'leaseTtlMsGreatest=30000', ...WHO };
+  client.send(operationOf(Commands.SettingsSet, change, { request: 'change' }));
+  t.ok(world.run(world.nowUs + 1e6, () => raft.lastIndex > lastIndex));
+  cluster.pause(deposed);
+  pass(0.1);
+  isolate(deposed);
+  pass(4);
+  rejoin();
+  pass(38);
+  call(deposed);
+  pass(0.005);
+  const { commitIndex } = raft;
+  cluster.resume(deposed);
+  pass(16);
+  t.ok(raft.commitIndex > commitIndex, 'its state looks fresh');
+  cluster.network.heal();
+  pass(10);
+  t.not(acquire(), 'OK');
+});
+
+/** Each keeps a follower behind although it answers heartbeats. */
+const LAGS = {
+  'gets entries late': ({ network }: SimCluster, { nodeId }: SimNode) => {
+    const send = network.send.bind(network);
+    network.send = (message) => {
+      const { delayUs } = network;
+      if (message.to === nodeId && message.kind === MessageKind.Append) {
+        network.delayUs = [2_500_000, 2_500_000];
+      }
+      send(message);
+      network.delayUs = delayUs;
+    };
+  },
+  'gets no entries': ({ network }: SimCluster, { nodeId }: SimNode) => {
+    const send = network.send.bind(network);
+    network.send = (message) => {
+      if (message.to !== nodeId || message.kind !== MessageKind.Append) send(message);
+    };
+  },
+  'cannot fetch a snapshot': ({ network }: SimCluster, { nodeId }: SimNode) => {
+    const carry = network.carry.bind(network);
+    network.carry = (from, ...rest) => {
+      if (from !== nodeId) carry(from, ...rest);
+    };
+  },
+};
+
+for (const [lag, keepBehind] of Object.entries(LAGS)) {
+  /** The follower misses the rejoin, and hears these shards 25 s before the period would end. */
+  const afterCalls = (t: Test, callers: readonly ('a' | 'b')[]) => {
+    const site = restored(t, lag.includes('snapshot') ? SHORT_LOG : {});
+    const { cluster, follower, pass } = site;
+    site.isolate(follower);
+    pass(1);
+    site.rejoin();
+    pass(35);
+    for (const name of callers) site.call(follower, site[name]);
+    pass(16);
+    keepBehind(cluster, follower);
+    cluster.network.heal();
+    pass(11);
+    t.ok(follower.replica!.health().ageMs > 1_000, 'the follower is still behind');
+    return site;
+  };
+
+  t.test(`a follower that ${lag} reports an old shard among others`, async (t) => {
+    const { pass, acquire } = afterCalls(t, ['b', 'a', 'b']);
+    t.not(acquire(), 'OK', 'an old lease of 30 s may be 27 s old');
+    pass(80);
+    t.equal(acquire(), 'OK', 'the wait ends by itself');
+  });
+
+  t.test(`a follower that ${lag} holds nothing up for a known shard`, async (t) => {
+    t.equal(afterCalls(t, ['b']).acquire(), 'OK');
+  });
+}
+
+t.test('a call that is reported after the first grant does not pause the shard', async (t) => {
+  const { cluster, follower, pass, rejoin, isolate, call, acquire } = restored(t);
+  isolate(follower);
+  pass(1);
+  rejoin();
+  call(follower);
+  pass(65);
+  t.equal(acquire(), 'OK');
+  cluster.network.heal();
+  for (let count = 0; count < 4; count += 1) {
+    pass(2);
+    t.equal(acquire(), 'OK');
+  }
+  t.ok(follower.parts!.machine.hasGrantedSinceRestore, 'the follower has caught up');
 });

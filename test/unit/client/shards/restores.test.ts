@@ -9,7 +9,6 @@ import { withShards } from '../../../../src/ops/shards/shard-set.js';
 import { Condition } from '../../../../src/replica/base/conditions.js';
 import { Predecessor } from '../../../../src/replica/members/predecessor.js';
 import { Commands } from '../../../../src/schema/commands.js';
-import { Caller } from '../../../../src/views/restore-status.js';
 import { outcomeOf } from '../../replica/access/lone-leader.js';
 import { LoneShard, loneShards, WHO } from './lone-shards.js';
 
@@ -107,13 +106,14 @@ t.test('an idle shard keeps the period that only its backup knew', async (t) => 
   t.equal(await rejoin(world, false), 60_000);
 });
 
-/** The part of a follower that notes calls. It has the leader's state, and answers heartbeats. */
-function followerOf({ clock }: World, leader: LoneShard): Predecessor {
-  const own = new Predecessor(() => machineOf(leader), { nowUs: () => leader.node.nowUs } as never);
+/** The part of a follower that notes calls. It answers heartbeats, and by default is current. */
+function followerOf({ clock }: World, leader: LoneShard, state = () => machineOf(leader)) {
+  const own = new Predecessor(state, { nowUs: () => leader.node.nowUs } as never);
   const beat = (): void => {
-    if (machineOf(leader).featureLevel > 12) own.reviewLog(Number.POSITIVE_INFINITY);
+    own.reviewDetachedCalls(1, false);
     const reply = new Message(MessageKind.HeartbeatReply, 2, 1);
-    Object.assign(reply, { hintTerm: own.condition, index: own.unloggedAgeMs });
+    reply.hintTerm = own.condition;
+    own.reportCall(reply);
     leader.node.replica.onMessage(reply);
     clock.later(100, beat);
   };
@@ -161,39 +161,42 @@ t.test('main waits again for a call to a follower that has not applied the rejoi
   t.not(acquire(main), 'OK');
 });
 
-for (const [when, ageMs, caller] of [
-  ['after the rejoin, while it is cut off', 70_000, Caller.Shard],
-  ['before the rejoin, while it is current', 100, Caller.None],
-] as const) {
-  t.test(`a detached follower hears an old shard ${when}`, async (t) => {
-    const world = withLongLease();
-    let machine = machineOf(restore(world, world.main, 9));
-    const main = await restoreAll(world);
-    const follower = new Predecessor(() => machine, { nowUs: () => main.node.nowUs } as never);
-    follower.onShardCall(world.main.clusterId, world.a.clusterId);
-    await world.clock.advance(20_000);
-    follower.reviewDetachedCalls(ageMs);
-    machine = machineOf(main);
-    follower.reviewDetachedCalls(70_000);
-    t.equal(follower.caller, Caller.None, 'the rest of the log may show a grant');
-    follower.reviewDetachedCalls(0);
-    t.equal(follower.caller, caller);
-    await world.clock.advance(20_000);
-    follower.reviewDetachedCalls(0);
-    t.equal(follower.caller, Caller.None, 'it is reported once');
-  });
+for (const level of [12, 13]) {
+  for (const isCaughtUp of [false, true]) {
+    const name = `a detached follower's call counts if it ${isCaughtUp ? 'catches up' : 'lags'}`;
+    t.test(`level ${level}: ${name}`, async (t) => {
+      const world = withLongLease(level);
+      const detached = machineOf(restore(world, world.main, 9));
+      const main = await restoreAll(world);
+      await world.clock.advance(50_000);
+      let machine = detached;
+      const follower = followerOf(world, main, () => machine);
+      follower.onShardCall(world.main.clusterId, world.a.clusterId);
+      if (isCaughtUp) machine = machineOf(main);
+      await world.clock.advance(55_000);
+      t.not(acquire(main), 'OK');
+    });
+  }
 }
 
-t.test('a call before the rejoin does not lengthen a trusted estimate', async (t) => {
-  const world = loneShards();
-  world.join();
-  const [main] = world.all.map((shard, at) => restore(world, shard, 5 + at));
-  main!.node.replica.predecessor.onShardCall(world.main.clusterId, world.a.clusterId);
-  await world.clock.advance(20_000);
-  await rejoin(world, true);
-  await world.clock.advance(35_000);
-  t.equal(acquire(main!), 'OK');
-});
+for (const role of ['leader', 'follower', 'lagging follower']) {
+  t.test(
+    `a call to a ${role} before the rejoin does not lengthen a trusted estimate`,
+    async (t) => {
+      const world = loneShards();
+      world.join();
+      const detached = machineOf(restore(world, world.main, 9));
+      const main = world.all.map((shard, at) => restore(world, shard, 5 + at))[0]!;
+      const follower = followerOf(world, main, role === 'follower' ? undefined : () => detached);
+      const called = role === 'leader' ? main.node.replica.predecessor : follower;
+      called.onShardCall(world.main.clusterId, world.a.clusterId);
+      await world.clock.advance(20_000);
+      await rejoin(world, true);
+      await world.clock.advance(35_000);
+      t.equal(acquire(main), 'OK');
+    },
+  );
+}
 
 t.test('a rejoin at level 12 leaves a period that also holds after the level rises', async (t) => {
   const main = await restoreAll(withLongLease(12));
