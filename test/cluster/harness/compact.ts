@@ -7,7 +7,7 @@ import { demandSnapshot } from '../../../src/ops/recovery/request-snapshot.js';
 import { listSnapshots } from '../../../src/storage/snapshots/snapshot-directory.js';
 import { endpointOf } from '../acceptance/raw-connection.js';
 import type { Cluster } from './cluster.js';
-import { waitFor } from './wait-for.js';
+import { Hopeless, waitFor } from './wait-for.js';
 
 /** The flags of a node that `compact` is used on. */
 export const NO_LOG_TAIL: readonly string[] = ['--log-tail-entries', '0'];
@@ -16,6 +16,27 @@ const SNAPSHOT_MS_MAX = 60_000;
 
 async function snapshotAt(cluster: Cluster, nodeId: number, leastIndex: number): Promise<void> {
   await demandSnapshot(endpointOf(cluster.peerEndpoint(nodeId)), leastIndex, SNAPSHOT_MS_MAX);
+}
+
+/**
+ * Waits for an effect of a snapshot that nobody has asked for. Its thread has a low priority and
+ * takes as long as the machine is busy, so the wait ends at a fault of the node and not at a time.
+ */
+export async function waitForCompaction(
+  cluster: Cluster,
+  nodeId: number,
+  isReached: (counter: (name: string) => number, appliedIndex: number) => boolean,
+): Promise<void> {
+  const look = async (): Promise<boolean> => {
+    if (!cluster.runningIds.includes(nodeId)) throw new Hopeless(`node ${nodeId} has ended`);
+    const { counters, appliedIndex } = await cluster.status(nodeId);
+    const counter = (name: string): number => counters[name] ?? 0;
+    if (counter('snapshots_failed') + counter('snapshots_discarded') > 0) {
+      throw new Hopeless(`a snapshot of node ${nodeId} has failed`);
+    }
+    return isReached(counter, appliedIndex);
+  };
+  await waitFor('a compaction', look, Number.POSITIVE_INFINITY);
 }
 
 /** Has nodes snapshot all that was committed so far. Resolves with the least index covered. */

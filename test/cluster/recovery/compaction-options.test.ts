@@ -9,6 +9,7 @@ import { ErrorCode } from '../../../src/schema/errors.js';
 import { RawConnection } from '../acceptance/raw-connection.js';
 import { runInProcess } from '../harness/cli-in-process.js';
 import { Cluster } from '../harness/cluster.js';
+import { waitForCompaction } from '../harness/compact.js';
 import { EntryDriver } from '../harness/entry-driver.js';
 import { waitFor } from '../harness/wait-for.js';
 
@@ -58,14 +59,11 @@ t.test('a snapshot comes after as many entries as were said, and the tail stays'
   const { cluster, driver } = await started(t, words);
   await driver.giveUntil('two snapshots', async () => {
     // Entries that came while a snapshot is made would make the next one as much later.
-    await waitFor('the snapshot that is due', async () => {
-      const { counters, appliedIndex } = await cluster.status(1);
-      return appliedIndex - (counters['snapshot_index'] ?? 0) < 50;
-    });
+    await waitForCompaction(cluster, 1, (count, applied) => applied - count('snapshot_index') < 50);
     return ((await countersOf(cluster))['snapshots_taken'] ?? 0) >= 2;
   });
   // A snapshot is counted before its cut: more entries meanwhile would bring on a third.
-  await waitFor('the cut', async () => ((await countersOf(cluster))['log_base_index'] ?? 0) > 0);
+  await waitForCompaction(cluster, 1, (count) => count('log_base_index') > 0);
   const { snapshot_index: index = 0, log_base_index: base = 0 } = await countersOf(cluster);
   t.ok(index - base >= 20, `at least 20 of ${index - base} entries before it stay`);
   t.ok(index - base <= 50 + 20, 'and no more than one snapshot’s worth beyond');

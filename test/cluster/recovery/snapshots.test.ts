@@ -3,8 +3,8 @@
 import t, { type Test } from 'tap';
 import { acquireOperation, type Grant, grantIn } from '../acceptance/operations.js';
 import { Cluster } from '../harness/cluster.js';
+import { waitForCompaction } from '../harness/compact.js';
 import { LeaderCaller } from '../harness/leader-caller.js';
-import { waitFor } from '../harness/wait-for.js';
 
 const TTL_MS = 3_600_000;
 const SNAPSHOT_ENTRIES = 60;
@@ -45,9 +45,7 @@ t.test('snapshots shorten the log, re-seed who was away, and keep every result',
   const grants = new Map<string, Grant>();
   await acquireMany(cluster, grants, 3 * SNAPSHOT_ENTRIES);
   for (const nodeId of cluster.nodeIds) {
-    await waitFor(`node ${nodeId} to have dropped log`, async () => {
-      return (await counter(cluster, nodeId, 'log_base_index')) > SNAPSHOT_ENTRIES;
-    });
+    await waitForCompaction(cluster, nodeId, (count) => count('log_base_index') > SNAPSHOT_ENTRIES);
     t.equal(await counter(cluster, nodeId, 'snapshots_discarded'), 0);
     t.equal(await counter(cluster, nodeId, 'snapshots_failed'), 0);
   }
@@ -57,21 +55,15 @@ t.test('snapshots shorten the log, re-seed who was away, and keep every result',
   const last = await counter(cluster, leader, 'last_index');
   await acquireMany(cluster, grants, 3 * SNAPSHOT_ENTRIES);
   for (const nodeId of cluster.runningIds) {
-    await waitFor(`node ${nodeId} to have dropped what node ${away} lacks`, async () => {
-      return (await counter(cluster, nodeId, 'log_base_index')) > last;
-    });
+    await waitForCompaction(cluster, nodeId, (count) => count('log_base_index') > last);
   }
   await cluster.restart(away);
-  await waitFor('it to install a snapshot', async () => {
-    return (await counter(cluster, away, 'snapshots_installed')) >= 1;
-  });
+  await waitForCompaction(cluster, away, (count) => count('snapshots_installed') > 0);
   await cluster.settled();
   t.equal(await counter(cluster, away, 'snapshots_discarded'), 0);
 
   await acquireMany(cluster, grants, 2 * SNAPSHOT_ENTRIES);
-  await waitFor('the node that was re-seeded to make a snapshot of its own', async () => {
-    return (await counter(cluster, away, 'snapshots_taken')) > 0;
-  });
+  await waitForCompaction(cluster, away, (count) => count('snapshots_taken') > 0);
   await Promise.all(cluster.nodeIds.map((nodeId) => cluster.kill(nodeId)));
   await Promise.all(cluster.nodeIds.map((nodeId) => cluster.restart(nodeId)));
   await cluster.leader();

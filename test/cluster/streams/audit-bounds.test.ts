@@ -10,6 +10,7 @@ import { acquireOperation, grantIn } from '../acceptance/operations.js';
 import { RawConnection } from '../acceptance/raw-connection.js';
 import { readEvents, readPage } from '../harness/audit-pages.js';
 import { Cluster } from '../harness/cluster.js';
+import { waitForCompaction } from '../harness/compact.js';
 import { HttpClient } from '../harness/http-client.js';
 import { LeaderCaller } from '../harness/leader-caller.js';
 import { waitFor } from '../harness/wait-for.js';
@@ -35,8 +36,7 @@ for (let at = 1; at <= EVENTS; at += 1) {
   tokens.push(grantIn(await filler.call(acquireOperation(name, name, TTL_MS))).token);
 }
 filler.close();
-const baseIndex = async () => (await cluster.status(1)).counters['log_base_index'] ?? 0;
-await waitFor('most of the log to be history', async () => (await baseIndex()) > EVENTS / 2);
+await waitForCompaction(cluster, 1, (count) => count('log_base_index') > EVENTS / 2);
 // What memory had is gone: what lies before the newest snapshot is told from the disk.
 await cluster.kill(1);
 await cluster.restart(1);
