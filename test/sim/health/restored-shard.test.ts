@@ -2,7 +2,7 @@
 import t, { type Test } from 'tap';
 import { wordsOf } from '../../../src/collections/bytes.js';
 import type { LockMachine } from '../../../src/core/locks/lock-machine.js';
-import { MessageKind } from '../../../src/core/raft/message.js';
+import { type Message, MessageKind } from '../../../src/core/raft/message.js';
 import { CommandKind, Commands } from '../../../src/schema/commands.js';
 import { codeName } from '../../../src/schema/errors.js';
 import { layoutDigest } from '../../../src/schema/shards/layout.js';
@@ -44,7 +44,8 @@ function restored(t: Test, more = {}) {
     pass(0.5);
     return codeName(client.replyTo(asked)![1]);
   };
-  const rejoin = () => {
+  /** Writes the layout, and returns the request that completes the rejoin. */
+  const prepareRejoin = () => {
     const { shards } = cluster.serving()!.parts!.machine;
     const shardRecord = JSON.stringify({ ...shards.shards[0], base: 1_000, base_time: 3 });
     const layout = { shardRecord, tablePrefix: 'a/', ...WHO };
@@ -53,8 +54,9 @@ function restored(t: Test, more = {}) {
     const found = { shardRecord: JSON.stringify(other), ...WHO };
     t.equal(send(operationOf(Commands.ShardLayout, found, { request: 'found' })), 'OK');
     const attach = { layoutDigest: layoutDigest(shards), graceMs: GRACE_MS, ...WHO };
-    t.equal(send(operationOf(Commands.ShardAttach, attach, { request: 'attach' })), 'OK');
+    return operationOf(Commands.ShardAttach, attach, { request: 'attach' });
   };
+  const rejoin = () => t.equal(send(prepareRejoin()), 'OK');
   const isolate = ({ nodeId }: SimNode) => {
     for (const other of cluster.nodes) {
       cluster.network.cutLink(nodeId, other.nodeId);
@@ -67,7 +69,19 @@ function restored(t: Test, more = {}) {
     send([CommandKind.Acquire, `r${world.nowUs}`, null, null, null, 'a/x', 1_000]);
   pass(3);
   const follower = cluster.nodes.find((node) => node !== cluster.serving())!;
-  return { a, b, world, cluster, follower, pass, rejoin, isolate, call, acquire };
+  const steps = { pass, prepareRejoin, rejoin, isolate, call, acquire };
+  return { main, a, b, world, cluster, follower, ...steps };
+}
+
+/** Drops the messages that match, until the returned function is called. */
+function lose({ network }: SimCluster, isLost: (message: Message) => boolean): () => void {
+  const send = network.send.bind(network);
+  network.send = (message) => {
+    if (!isLost(message)) send(message);
+  };
+  return () => {
+    network.send = send;
+  };
 }
 
 t.test('a deposed leader that still serves keeps the call until it has caught up', async (t) => {
@@ -192,4 +206,58 @@ t.test('a call that is reported after the first grant does not pause the shard',
     t.equal(acquire(), 'OK');
   }
   t.ok(follower.parts!.machine.hasGrantedSinceRestore, 'the follower has caught up');
+});
+
+t.test('a leader counts a call between its proposal of the rejoin and the commit', async (t) => {
+  const { cluster, pass, prepareRejoin, call, acquire } = restored(t);
+  const leader = cluster.serving()!;
+  const { raft } = leader.parts!;
+  const { term } = raft;
+  const attach = prepareRejoin();
+  const client = new SimClient(cluster, 2);
+  client.versionMax = 2;
+  client.connect(leader);
+  pass(0.1);
+  const heal = lose(cluster, ({ kind }) => kind === MessageKind.Append);
+  client.send(attach);
+  pass(35);
+  call(leader);
+  pass(16);
+  t.notOk(leader.parts!.machine.shards.isAttached, 'the rejoin is not committed yet');
+  heal();
+  pass(11);
+  t.ok(leader.parts!.machine.shards.isAttached);
+  t.equal(raft.term, term, 'the leader has not changed');
+  t.not(acquire(), 'OK', 'an old lease of 30 s may be 27 s old');
+});
+
+t.test('a follower that catches up before its report arrives still reports the call', async (t) => {
+  const { cluster, follower, pass, rejoin, isolate, call, acquire } = restored(t);
+  isolate(follower);
+  pass(1);
+  rejoin();
+  pass(35);
+  call(follower);
+  pass(16);
+  lose(cluster, ({ kind, commit }) => kind === MessageKind.HeartbeatReply && commit > 0);
+  cluster.network.heal();
+  pass(11);
+  t.ok(follower.parts!.machine.shards.isAttached, 'the follower has caught up');
+  t.not(acquire(), 'OK', 'an old lease of 30 s may be 27 s old');
+});
+
+t.test('a lagging follower that a known shard has called also reports an old node', async (t) => {
+  const { main, b, cluster, follower, pass, rejoin, isolate, call, acquire } = restored(t);
+  isolate(follower);
+  pass(1);
+  rejoin();
+  pass(35);
+  call(follower, b);
+  follower.replica!.predecessor.judge(main.clusterId);
+  pass(16);
+  LAGS['gets no entries'](cluster, follower);
+  cluster.network.heal();
+  pass(11);
+  t.notOk(follower.parts!.machine.shards.isAttached, 'the follower is still behind');
+  t.not(acquire(), 'OK', 'an old lease of 30 s may be 27 s old');
 });
