@@ -179,6 +179,21 @@ for (const level of [12, 13]) {
   }
 }
 
+t.test('level 12: a follower that was cut off reports an earlier call', async (t) => {
+  const world = withLongLease(12);
+  const main = await restoreAll(world);
+  const { replica } = main.node;
+  const onMessage = replica.onMessage.bind(replica);
+  const follower = followerOf(world, main);
+  await world.clock.advance(35_000);
+  replica.onMessage = () => undefined;
+  follower.onShardCall(world.main.clusterId, world.a.clusterId);
+  await world.clock.advance(16_000);
+  replica.onMessage = onMessage;
+  await world.clock.advance(14_000);
+  t.not(acquire(main), 'OK', 'an old lease of 60 s may be 30 s old');
+});
+
 for (const role of ['leader', 'follower', 'lagging follower']) {
   t.test(
     `a call to a ${role} before the rejoin does not lengthen a trusted estimate`,
