@@ -14,13 +14,10 @@ import { Caller } from '../../views/restore-status.js';
 import { PeerVerdict } from '../../wire/peer/messages.js';
 import { Condition } from '../base/conditions.js';
 import type { ClockPort } from '../ports.js';
-import { DetachedCalls, tagOf } from './detached-calls.js';
+import { CALLERS_MAX, DetachedCalls, isOldShard, tagOf } from './detached-calls.js';
 
-/** Old shards that are remembered. One is enough to block grants, so the rest may be forgotten. */
-const SHARDS_MAX = 256;
 /** Members' reports of the same call may differ in time by up to this much. */
 const AGE_JITTER_MS = 1_000;
-const NO_REJOIN = { term: 0, atMs: Number.NEGATIVE_INFINITY };
 
 export class Predecessor {
   /** True from when grants are held back until the revision counter has jumped again. */
@@ -37,6 +34,10 @@ export class Predecessor {
   private nodeCalledMs = Number.NEGATIVE_INFINITY;
   /** The last call of an old node to any member, as far as this one knows. */
   private oldCallMs = Number.NEGATIVE_INFINITY;
+  /** The last of those calls that no report with a tag covers. */
+  private untaggedCallMs = Number.NEGATIVE_INFINITY;
+  /** The last call of an old shard to a member that was detached. */
+  private taggedCallMs = Number.NEGATIVE_INFINITY;
   /** Calls before this time were known when the operator shortened the wait, and are ignored. */
   private settledMs = Number.NEGATIVE_INFINITY;
   /** The latest time at which a lease that the old nodes have granted can end. */
@@ -46,8 +47,6 @@ export class Predecessor {
   /** The time of each old shard's last call, by its cluster id. */
   private readonly shardCalledMs = new Map<string, number>();
   private readonly detachedCalls = new DetachedCalls();
-  /** A rejoin that the leader of `term` admits is later than `atMs`, and covers earlier calls. */
-  private beforeRejoin = NO_REJOIN;
   /** The members whose last report named a caller from the old cluster, by node id. */
   private readonly reports = new Map<number, { caller: Caller; atMs: number }>();
 
@@ -81,6 +80,7 @@ export class Predecessor {
   /** The part of the old cluster that calls this node, or any member that reports to it. */
   get caller(): Caller {
     if (!this.hasCalled) return Caller.None;
+    if (this.nowMs - this.taggedCallMs < OLD_SHARD_SILENT_MS) return Caller.Shard;
     const recent = [...this.reports.values()].filter(
       ({ atMs }) => this.nowMs - atMs < OLD_NODE_SILENT_MS,
     );
@@ -101,22 +101,33 @@ export class Predecessor {
   reportCall(reply: Message): void {
     const call = this.detachedCalls.next();
     if (call === undefined && this.ownMsLeft === 0) return;
-    const [tag, atMs] = call ?? [0, this.oldCallMs];
+    const [tag, atMs] = call ?? [0, this.untaggedCallMs];
+    if (atMs === Number.NEGATIVE_INFINITY) return;
     reply.index = Math.max(1, Math.floor(this.nowMs - atMs));
     reply.commit = tag;
   }
 
-  /**
-   * Notes a member's report of a call. Reports go on after the call is logged or settled. With a
-   * tag, the caller is a shard, which is old only if the layout after the rejoin lacks it.
-   */
+  /** Notes a member's report of a call. Reports go on after the call is logged or settled. */
   onUnloggedCall(ageMs: number, tag = 0): void {
-    const { shards, hasGrantedSinceRestore } = this.machine();
-    if (tag !== 0 && !shards.isAttached) return;
-    if (tag !== 0 && shards.shards.some(({ cluster_id }) => tagOf(cluster_id) === tag)) return;
     const calledMs = this.nowMs - ageMs;
-    const isSettled = calledMs < Math.max(this.settledMs, this.beforeRejoin.atMs);
-    if (!isSettled && !hasGrantedSinceRestore) this.noteOldLeases(calledMs);
+    if (tag === 0) {
+      if (!this.isSettled(calledMs)) this.noteOldLeases(calledMs);
+    } else if (isOldShard(tag, this.machine())) {
+      // If this node is deposed, it passes the call on.
+      this.detachedCalls.add(tag, calledMs);
+      this.noteTaggedCall(calledMs);
+    }
+  }
+
+  private isSettled(calledMs: number): boolean {
+    return calledMs < this.settledMs || this.machine().hasGrantedSinceRestore;
+  }
+
+  private noteTaggedCall(calledMs: number): void {
+    this.taggedCallMs = Math.max(this.taggedCallMs, calledMs);
+    this.hasCalled = true;
+    if (this.detachedCalls.isBeforeRejoin(calledMs) || this.isSettled(calledMs)) return;
+    this.waitFrom(calledMs);
   }
 
   onReport(nodeId: number, condition: number): void {
@@ -149,12 +160,9 @@ export class Predecessor {
   onShardCall(to: string, from: string): void {
     if (from === to || !isReplacedBy(to, this.machine())) return;
     const { shards, hasGrantedSinceRestore } = this.machine();
-    if (this.shardCalledMs.size >= SHARDS_MAX) {
-      this.shardCalledMs.clear();
-      this.detachedCalls.lastMs.clear();
-    }
+    if (this.shardCalledMs.size >= CALLERS_MAX) this.shardCalledMs.clear();
     this.shardCalledMs.set(from, this.nowMs);
-    if (!shards.isAttached) this.detachedCalls.lastMs.set(tagOf(from), this.nowMs);
+    if (!shards.isAttached) this.detachedCalls.add(tagOf(from), this.nowMs);
     this.hasCalled = true;
     // This shard may now own the caller's names, as main does after a restore of every shard.
     const isOld = shards.isAttached && this.unknownShards.includes(from);
@@ -166,18 +174,19 @@ export class Predecessor {
    * says that it serves in `term`, and has applied all that it has admitted.
    */
   reviewDetachedCalls(term: number, isIdleLeader: boolean): void {
-    // Another leader may have admitted the rejoin at any time.
-    if (term !== this.beforeRejoin.term) this.beforeRejoin = NO_REJOIN;
-    const { lastMs } = this.detachedCalls;
-    if (!this.machine().shards.isAttached) {
-      if (isIdleLeader) this.beforeRejoin = { term, atMs: this.nowMs };
-    } else if (lastMs.size > 0) {
-      for (const [tag, atMs] of lastMs) this.onUnloggedCall(this.nowMs - atMs, tag);
-      lastMs.clear();
-    }
+    const machine = this.machine();
+    const isBeforeRejoin = isIdleLeader && !machine.shards.isAttached;
+    this.detachedCalls.noteTerm(term, isBeforeRejoin ? this.nowMs : null);
+    const calledMs = this.detachedCalls.review(machine);
+    if (calledMs !== null) this.noteTaggedCall(calledMs);
   }
 
   private noteOldLeases(calledMs = this.nowMs): void {
+    this.untaggedCallMs = Math.max(this.untaggedCallMs, calledMs);
+    this.waitFrom(calledMs);
+  }
+
+  private waitFrom(calledMs: number): void {
     this.isCovered &&= calledMs <= this.oldCallMs;
     this.oldCallMs = Math.max(this.oldCallMs, calledMs);
     this.oldLeasesEndMs = Math.max(this.oldLeasesEndMs, calledMs + this.machine().fullGraceMs);

@@ -45,7 +45,7 @@ function restored(t: Test, more = {}) {
     return codeName(client.replyTo(asked)![1]);
   };
   /** Writes the layout, and returns the request that completes the rejoin. */
-  const prepareRejoin = () => {
+  const prepareRejoin = (graceMs = GRACE_MS) => {
     const { shards } = cluster.serving()!.parts!.machine;
     const shardRecord = JSON.stringify({ ...shards.shards[0], base: 1_000, base_time: 3 });
     const layout = { shardRecord, tablePrefix: 'a/', ...WHO };
@@ -53,7 +53,7 @@ function restored(t: Test, more = {}) {
     const other = { ...shards.shards[0], name: 'b', number: 2, cluster_id: b.clusterId };
     const found = { shardRecord: JSON.stringify(other), ...WHO };
     t.equal(send(operationOf(Commands.ShardLayout, found, { request: 'found' })), 'OK');
-    const attach = { layoutDigest: layoutDigest(shards), graceMs: GRACE_MS, ...WHO };
+    const attach = { layoutDigest: layoutDigest(shards), graceMs, ...WHO };
     return operationOf(Commands.ShardAttach, attach, { request: 'attach' });
   };
   const rejoin = () => t.equal(send(prepareRejoin()), 'OK');
@@ -69,7 +69,7 @@ function restored(t: Test, more = {}) {
     send([CommandKind.Acquire, `r${world.nowUs}`, null, null, null, 'a/x', 1_000]);
   pass(3);
   const follower = cluster.nodes.find((node) => node !== cluster.serving())!;
-  const steps = { pass, prepareRejoin, rejoin, isolate, call, acquire };
+  const steps = { send, pass, prepareRejoin, rejoin, isolate, call, acquire };
   return { main, a, b, world, cluster, follower, ...steps };
 }
 
@@ -239,10 +239,12 @@ t.test('a follower that catches up before its report arrives still reports the c
   pass(35);
   call(follower);
   pass(16);
-  lose(cluster, ({ kind, commit }) => kind === MessageKind.HeartbeatReply && commit > 0);
+  const heal = lose(cluster, ({ kind, index }) => kind === MessageKind.HeartbeatReply && index > 0);
   cluster.network.heal();
-  pass(11);
+  pass(9);
   t.ok(follower.parts!.machine.shards.isAttached, 'the follower has caught up');
+  heal();
+  pass(2);
   t.not(acquire(), 'OK', 'an old lease of 30 s may be 27 s old');
 });
 
@@ -261,3 +263,38 @@ t.test('a lagging follower that a known shard has called also reports an old nod
   t.notOk(follower.parts!.machine.shards.isAttached, 'the follower is still behind');
   t.not(acquire(), 'OK', 'an old lease of 30 s may be 27 s old');
 });
+
+t.test('an old shard that calls a detached follower counts as a present caller', async (t) => {
+  const { cluster, follower, pass, send, rejoin, call, acquire } = restored(t);
+  const shorten = (request: string) =>
+    send(operationOf(Commands.ShortenGrace, { graceMs: 0, ...WHO }, { request }));
+  lose(cluster, ({ to, kind }) => to === follower.nodeId && kind === MessageKind.Append);
+  rejoin();
+  call(follower);
+  pass(1);
+  t.equal(shorten('early'), 'CONFLICT');
+  pass(15);
+  t.equal(shorten('late'), 'OK');
+  t.equal(acquire(), 'OK');
+  call(follower);
+  pass(1);
+  t.equal(acquire(), 'OVERLOADED', 'also after the first grant');
+  pass(15);
+  t.equal(acquire(), 'OK');
+});
+
+for (const caller of ['node', 'shard']) {
+  t.test(`a follower that is cut off hears an old ${caller} before a short rejoin`, async (t) => {
+    const { main, cluster, follower, pass, send, prepareRejoin, isolate, call, acquire } =
+      restored(t);
+    isolate(follower);
+    if (caller === 'node') follower.replica!.predecessor.judge(main.clusterId);
+    pass(1);
+    call(follower);
+    pass(16);
+    t.equal(send(prepareRejoin(10_000)), 'OK');
+    cluster.network.heal();
+    pass(20);
+    t.equal(acquire() === 'OK', caller === 'shard', 'the rejoin covers only the calls of shards');
+  });
+}

@@ -7,6 +7,7 @@ import { movePrefix } from '../../../../src/ops/shards/move.js';
 import { rejoinShards } from '../../../../src/ops/shards/rejoin.js';
 import { withShards } from '../../../../src/ops/shards/shard-set.js';
 import { Condition } from '../../../../src/replica/base/conditions.js';
+import { tagOf } from '../../../../src/replica/members/detached-calls.js';
 import { Predecessor } from '../../../../src/replica/members/predecessor.js';
 import { Commands } from '../../../../src/schema/commands.js';
 import { outcomeOf } from '../../replica/access/lone-leader.js';
@@ -192,6 +193,15 @@ t.test('level 12: a follower that was cut off reports an earlier call', async (t
   replica.onMessage = onMessage;
   await world.clock.advance(14_000);
   t.not(acquire(main), 'OK', 'an old lease of 60 s may be 30 s old');
+});
+
+t.test('a deposed leader passes on a call that a detached follower has reported', async (t) => {
+  const world = withLongLease(12);
+  const main = await restoreAll(world);
+  await world.clock.advance(50_000);
+  followerOf(world, main).onUnloggedCall(20_000, tagOf(world.a.clusterId));
+  await world.clock.advance(25_000);
+  t.not(acquire(main), 'OK', 'an old lease of 60 s may be 45 s old');
 });
 
 for (const role of ['leader', 'follower', 'lagging follower']) {
