@@ -32,6 +32,10 @@ export class DetachedCalls {
   /** A rejoin that this node admits as the leader of `term` is later than `atMs`. */
   private beforeRejoin = NO_REJOIN;
 
+  get isEmpty(): boolean {
+    return this.lastMs.size === 0;
+  }
+
   add(tag: number, atMs: number): void {
     if (this.lastMs.size >= CALLERS_MAX && !this.lastMs.has(tag)) this.lastMs.clear();
     this.lastMs.set(tag, Math.max(atMs, this.lastMs.get(tag) ?? atMs));
@@ -39,7 +43,7 @@ export class DetachedCalls {
 
   /** The next call to report. After each round it is undefined once, which leaves a reply free. */
   next(): readonly [tag: number, atMs: number] | undefined {
-    if (this.lastMs.size === 0) return undefined;
+    if (this.isEmpty) return undefined;
     this.turn = (this.turn + 1) % (this.lastMs.size + 1);
     return [...this.lastMs][this.turn];
   }
@@ -58,10 +62,10 @@ export class DetachedCalls {
 
   /** Drops the calls that no longer matter, and returns the time of the last one that does. */
   review(machine: LockMachine): number | null {
-    if (this.lastMs.size === 0 || !machine.shards.isAttached) return null;
+    if (this.isEmpty || !machine.shards.isAttached) return null;
     for (const tag of this.lastMs.keys()) {
       if (machine.hasGrantedSinceRestore || !isOldShard(tag, machine)) this.lastMs.delete(tag);
     }
-    return this.lastMs.size === 0 ? null : Math.max(...this.lastMs.values());
+    return this.isEmpty ? null : Math.max(...this.lastMs.values());
   }
 }

@@ -46,7 +46,7 @@ export class Predecessor {
   private isCovered = false;
   /** The time of each old shard's last call, by its cluster id. */
   private readonly shardCalledMs = new Map<string, number>();
-  private readonly detachedCalls = new DetachedCalls();
+  readonly detachedCalls = new DetachedCalls();
   /** The members whose last report named a caller from the old cluster, by node id. */
   private readonly reports = new Map<number, { caller: Caller; atMs: number }>();
 
@@ -112,11 +112,11 @@ export class Predecessor {
     const calledMs = this.nowMs - ageMs;
     if (tag === 0) {
       if (!this.isSettled(calledMs)) this.noteOldLeases(calledMs);
-    } else if (isOldShard(tag, this.machine())) {
-      // If this node is deposed, it passes the call on.
-      this.detachedCalls.add(tag, calledMs);
-      this.noteTaggedCall(calledMs);
+      return;
     }
+    // This node may be deposed, or may not have applied the rejoin yet.
+    this.detachedCalls.add(tag, calledMs);
+    if (isOldShard(tag, this.machine())) this.noteTaggedCall(calledMs);
   }
 
   private isSettled(calledMs: number): boolean {
@@ -170,8 +170,8 @@ export class Predecessor {
   }
 
   /**
-   * Judges the remembered calls once this node has the rejoin. Call it on each tick. `isIdleLeader`
-   * says that it serves in `term`, and has applied all that it has admitted.
+   * Judges the remembered calls once this node has the rejoin. `isIdleLeader` says
+   * that it serves in `term`, and has applied all that it has admitted.
    */
   reviewDetachedCalls(term: number, isIdleLeader: boolean): void {
     const machine = this.machine();

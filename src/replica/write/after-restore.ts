@@ -41,7 +41,8 @@ function isHeldBack({ access, predecessor }: AdmissionContext): boolean {
 
 /** False if `refuseAfterRestore` would do nothing. */
 export function isAfterRestore(state: AdmissionContext): boolean {
-  return state.predecessor.owesJump || isHeldBack(state);
+  const { owesJump, detachedCalls } = state.predecessor;
+  return owesJump || !detachedCalls.isEmpty || isHeldBack(state);
 }
 
 function jump(state: AdmissionContext): void {
@@ -63,6 +64,12 @@ function reviewLog(state: AdmissionContext): void {
   predecessor.reviewLog(isSure ? ageMs : Number.POSITIVE_INFINITY);
 }
 
+function reviewDetachedCalls(state: AdmissionContext): void {
+  const { predecessor, raft } = state;
+  const isIdle = state.appliedIndex === raft.lastIndex && state.open.count === 0;
+  predecessor.reviewDetachedCalls(raft.term, isIdle && isServing(state));
+}
+
 /** Logs a restart of the grace period. Cluster time is paused during calls, so few are needed. */
 function logOldCall(state: AdmissionContext): void {
   const { predecessor, loggedLevel, raft, machine } = state;
@@ -76,8 +83,7 @@ function logOldCall(state: AdmissionContext): void {
 /** Pauses cluster time, logs old nodes' calls and makes the final jump. Call it on each tick. */
 export function followRestore(state: AdmissionContext): void {
   const { machine, predecessor, clusterClock, raft } = state;
-  const isIdle = state.appliedIndex === raft.lastIndex && state.open.count === 0;
-  predecessor.reviewDetachedCalls(raft.term, isIdle && isServing(state));
+  reviewDetachedCalls(state);
   reviewLog(state);
   const leftMs = machine.grantsFrom - machine.now;
   const isTooShort = predecessor.caller !== Caller.None || leftMs < predecessor.waitMsLeft;
@@ -105,6 +111,8 @@ export function refuseAfterRestore(
 ): boolean {
   const { command, predecessor, access, machine } = state;
   const isAcquire = command.kind === CommandKind.Acquire;
+  // The rejoin may have been applied since the last tick.
+  reviewDetachedCalls(state);
   if (command.kind === CommandKind.ShardGive && predecessor.waitMsLeft > 0) {
     if (isDecided(state, command)) return false;
     replyRefusal(state, connection, correlation, ErrorCode.Conflict, WAIT_TEXT);

@@ -208,28 +208,46 @@ t.test('a call that is reported after the first grant does not pause the shard',
   t.ok(follower.parts!.machine.hasGrantedSinceRestore, 'the follower has caught up');
 });
 
-t.test('a leader counts a call between its proposal of the rejoin and the commit', async (t) => {
-  const { cluster, pass, prepareRejoin, call, acquire } = restored(t);
+/** The leader proposes the rejoin, whose period then runs, but commits it only after `heal`. */
+function slowRejoin(t: Test) {
+  const site = restored(t);
+  const { world, cluster, pass } = site;
   const leader = cluster.serving()!;
-  const { raft } = leader.parts!;
-  const { term } = raft;
-  const attach = prepareRejoin();
+  const { term } = leader.parts!.raft;
+  const attach = site.prepareRejoin();
   const client = new SimClient(cluster, 2);
   client.versionMax = 2;
   client.connect(leader);
   pass(0.1);
   const heal = lose(cluster, ({ kind }) => kind === MessageKind.Append);
   client.send(attach);
-  pass(35);
-  call(leader);
-  pass(16);
-  t.notOk(leader.parts!.machine.shards.isAttached, 'the rejoin is not committed yet');
-  heal();
-  pass(11);
-  t.ok(leader.parts!.machine.shards.isAttached);
-  t.equal(raft.term, term, 'the leader has not changed');
-  t.not(acquire(), 'OK', 'an old lease of 30 s may be 27 s old');
-});
+  /** Commits the rejoin, and tries the lock each millisecond for half a second. */
+  const countGrants = () => {
+    t.notOk(leader.parts!.machine.shards.isAttached, 'the rejoin is not committed yet');
+    heal();
+    const asked = Array.from({ length: 500 }, () => {
+      pass(0.001);
+      return client.send([CommandKind.Acquire, `r${world.nowUs}`, null, null, null, 'a/x', 1_000]);
+    });
+    pass(0.5);
+    t.ok(leader.parts!.machine.shards.isAttached);
+    t.equal(leader.parts!.raft.term, term, 'the leader has not changed');
+    return asked.filter((id) => codeName(client.replyTo(id)![1]) === 'OK').length;
+  };
+  return { ...site, leader, countGrants };
+}
+
+for (const role of ['leader', 'follower'] as const) {
+  t.test(`a call to a ${role} counts between the rejoin's proposal and commit`, async (t) => {
+    const { pass, call, isolate, countGrants, ...site } = slowRejoin(t);
+    pass(45);
+    call(site[role]);
+    pass(5);
+    isolate(site.follower);
+    pass(12);
+    t.equal(countGrants(), 0, 'an old lease of 30 s may be 17 s old');
+  });
+}
 
 t.test('a follower that catches up before its report arrives still reports the call', async (t) => {
   const { cluster, follower, pass, rejoin, isolate, call, acquire } = restored(t);
