@@ -8,7 +8,7 @@ import { connect } from '../../src/client/index.js';
 import { startCluster } from '../../src/testing/index.js';
 import { codeBlocks, readPage } from '../docs/markdown.js';
 import { compiledFile, projectRoot } from '../repo/paths.js';
-import { childrenOf } from './harness/process-state.js';
+import { childrenOf, isAlive } from './harness/process-state.js';
 import { waitFor } from './harness/wait-for.js';
 
 t.test('clusters are real and separate, and stop leaves nothing behind', async (t) => {
@@ -56,18 +56,18 @@ for (const [how, ending] of [
   t.test(`the node ends with a program that ${how}`, async (t) => {
     const directory = t.testdir({});
     const entry = pathToFileURL(compiledFile('src/testing/index.ts'));
+    const processes = pathToFileURL(compiledFile('test/cluster/harness/process-state.ts'));
     const program = `import { writeSync } from 'node:fs'; import { startCluster } from '${entry}';
-      writeSync(1, (await startCluster()).httpUrl); ${ending}`;
+      import { childrenOf } from '${processes}';
+      const withDescendants = (pid) => [pid, ...childrenOf(pid).flatMap(withDescendants)];
+      await startCluster();
+      writeSync(1, childrenOf(process.pid).flatMap(withDescendants).join()); ${ending}`;
     const words = ['--input-type=module', '-e', program];
     const env = { ...process.env, TMPDIR: directory };
     const { stdout } = await promisify(execFile)(process.execPath, words, { env }).catch((e) => e);
-    t.match(stdout, /^http:/);
-    const isGone = () =>
-      fetch(`${stdout}/livez`).then(
-        () => false,
-        () => true,
-      );
-    await waitFor('the node to end', isGone);
+    t.match(stdout, /^\d+(,\d+)*$/);
+    // A node closes its ports before its files.
+    await waitFor('the node to end', () => !stdout.split(',').map(Number).some(isAlive));
     if (ending === '') t.strictSame(readdirSync(directory), []);
   });
 }
